@@ -7,7 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { type Profile, profiles } from "@berth/claims";
-import { launcher } from "../support/launcher.ts";
+import { launcher, launcherIn } from "../support/launcher.ts";
 import { ownLoopback } from "../support/loopback.ts";
 import { benchGuests, guestPolicy } from "./guest-policy.ts";
 import { sum } from "./plateau.ts";
@@ -20,30 +20,33 @@ function profileFor(hosts: number) {
   return hosts > 20 ? profiles.wan : profiles.lan;
 }
 
+export interface ProcessFleetOptions {
+  /** How many guests already run, spread evenly, and are adopted once they are promised. @default 0 */
+  readonly running?: number;
+  /** How many of them the first host has instead of its share. */
+  readonly onFirst?: number;
+  readonly profile?: Profile | undefined;
+  /** The checkout whose agents and commands run. @default this one */
+  readonly checkout?: string | undefined;
+  /** Whether the agents count their function calls. @default false */
+  readonly countsCalls?: boolean;
+}
+
 export class ProcessFleet {
   readonly hosts: ProcessHost[] = [];
   readonly #directory: string;
   readonly #runDirectory = mkdtempSync("/dev/shm/berth-bench-idle-");
+  readonly #launcher: string;
 
-  private constructor(directory: string) {
+  private constructor(directory: string, checkout: string | undefined) {
     this.#directory = directory;
+    this.#launcher = checkout === undefined ? launcher : launcherIn(checkout);
   }
 
-  /**
-   * @param running how many guests already run, spread evenly, and are adopted once they are promised
-   * @param onFirst how many of them the first host has instead of its share
-   */
-  static async start(
-    directory: string,
-    peers: number,
-    hasRecords = true,
-    running = 0,
-    onFirst?: number,
-    profile: Profile = profileFor(peers + 1),
-  ): Promise<ProcessFleet> {
-    const fleet = new ProcessFleet(mkdtempSync(join(directory, "fleet-")));
+  static async start(directory: string, peers: number, options: ProcessFleetOptions = {}): Promise<ProcessFleet> {
+    const fleet = new ProcessFleet(mkdtempSync(join(directory, "fleet-")), options.checkout);
     try {
-      await fleet.#boot(peers + 1, profile, hasRecords, running, onFirst);
+      await fleet.#boot(peers + 1, options);
     } catch (error) {
       await fleet[Symbol.asyncDispose]();
       throw error;
@@ -51,13 +54,9 @@ export class ProcessFleet {
     return fleet;
   }
 
-  async #boot(
-    count: number,
-    profile: Profile,
-    hasRecords: boolean,
-    running: number,
-    onFirst = Math.ceil(running / count),
-  ): Promise<void> {
+  async #boot(count: number, options: ProcessFleetOptions): Promise<void> {
+    const { running = 0, profile = profileFor(count), countsCalls = false } = options;
+    const { onFirst = Math.ceil(running / count) } = options;
     const guests = benchGuests(this.#directory, running);
     const plans = Array.from({ length: count }, (_, index) => {
       const host = `h${index + 1}`;
@@ -74,7 +73,8 @@ export class ProcessFleet {
         running: guests.flatMap(({ xml }, number) =>
           (number < onFirst ? 0 : 1 + (number % (count - 1))) === index ? xml : [],
         ),
-        hasRecords,
+        launcher: this.#launcher,
+        countsCalls,
       };
       this.hosts.push(await ProcessHost.boot(init));
       // Handshakes that pile up on two cores time out, and are repeated.
@@ -105,14 +105,14 @@ export class ProcessFleet {
 
   /** Runs a command on the host that has the fleet key. */
   async berth(...words: readonly string[]): Promise<void> {
-    await promisify(execFile)(launcher, [...words, "--config", join(this.#directory, "h1/config.yaml")], {
+    await promisify(execFile)(this.#launcher, [...words, "--config", join(this.#directory, "h1/config.yaml")], {
       maxBuffer: 1 << 26,
     });
   }
 
   /** Like {@link berth}, but with a terminal, at which commands also preview their effect. */
   async berthAtTerminal(line: string): Promise<void> {
-    const command = `${launcher} ${line} --config ${join(this.#directory, "h1/config.yaml")}`;
+    const command = `${this.#launcher} ${line} --config ${join(this.#directory, "h1/config.yaml")}`;
     await promisify(execFile)("script", ["-qec", command, "/dev/null"]).catch(({ stdout }) => {
       throw new Error(`berth ${line}: ${stdout}`);
     });

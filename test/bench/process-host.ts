@@ -4,6 +4,7 @@
  * dead-man whose host loses its lease during startup would try to kill them forever. Only one host therefore runs a
  * real dead-man, to measure its cost, and the others run a fake heartbeat.
  */
+import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { agentClient } from "@berth/agent/api/client";
@@ -11,8 +12,8 @@ import { HostDaemons, type Role, roles } from "@berth/sandbox/host-daemons";
 import { type Connection, connect } from "node-libvirt";
 import { definitionsPath } from "../../packages/agent/src/store/definitions-path.ts";
 import { DeadManDouble } from "../../packages/agent/test/daemon/dead-man-double.ts";
-import { launcher } from "../support/launcher.ts";
 import { type PrivateLibvirtd, startTestDriverLibvirtd } from "../support/libvirtd.ts";
+import type { Calls } from "./call-counter.ts";
 import { memoryMib, timesOf } from "./usage.ts";
 
 export interface ProcessUsage {
@@ -40,9 +41,13 @@ export interface ProcessHostInit {
   readonly deadMan: boolean;
   /** The definitions of guests that already run when the agent starts. */
   readonly running: readonly string[];
-  /** Whether the guests have state records and readiness checks, as real ones do. */
-  readonly hasRecords: boolean;
+  /** The `berth` command. */
+  readonly launcher: string;
+  /** Whether {@link ProcessHost.takeCalls} works. Counting slows the agent. */
+  readonly countsCalls: boolean;
 }
+
+const callProbe = new URL("./call-probe.ts", import.meta.url).href;
 
 export class ProcessHost {
   readonly socketPath: string;
@@ -55,7 +60,7 @@ export class ProcessHost {
   readonly #heartbeat: DeadManDouble;
 
   private constructor(
-    { stateDir, hasRecords }: ProcessHostInit,
+    { stateDir, launcher, countsCalls }: ProcessHostInit,
     runDir: string,
     libvirtd: PrivateLibvirtd,
     connection: Connection,
@@ -66,7 +71,9 @@ export class ProcessHost {
       // The parent-death signal kills the daemon however the benchmark exits.
       command: ["setpriv", "--pdeathsig", "KILL", launcher],
       directory: stateDir,
-      env: { BERTH_TEST_RECORDS: hasRecords ? "yes" : "no" },
+      // The guests get state records and readiness checks, as real ones do.
+      env: { BERTH_TEST_RECORDS: "yes", ...(countsCalls && { NODE_OPTIONS: `--import=${callProbe}` }) },
+      ipc: countsCalls,
       configFile: join(stateDir, "config.yaml"),
     });
     this.#policy = join(stateDir, "promises.cf");
@@ -141,6 +148,16 @@ export class ProcessHost {
     const { begun: ballots = 0, resent = 0, expired = 0 } = claims.ballots ?? {};
     const prepares = counters.prepares / claims.config.voters.filter(({ host }) => host !== self).length;
     return { prepares, ballots, resent, expired, syncs: this.#commits };
+  }
+
+  /** Returns the agent's function calls since the previous time. */
+  async takeCalls(): Promise<Calls> {
+    this.daemons.requireAlive();
+    const agent = this.daemons.running("agent");
+    if (agent?.connected !== true) throw new Error(`the agent in ${this.stateDir} does not count its calls`);
+    agent.send("calls");
+    const [calls] = await once(agent, "message", { signal: AbortSignal.timeout(120_000) });
+    return calls;
   }
 
   get #commits(): number {

@@ -11,8 +11,9 @@ import { compareDuplicate } from "./fleet-failover.ts";
 import { median } from "./fleet-figures.ts";
 import { measureInstalled } from "./installed.ts";
 import { measureAlternately, pauseMax } from "./move.ts";
+import { changeCostCase, changeCountsCase, pageCostCase } from "./scale-changes.ts";
 import { hostLossCase, lanLossCase, massStartCase, pushCase } from "./scale-fleets.ts";
-import { growthCase, widthCase } from "./scale-growth.ts";
+import { growthCase, idleGrowthCase, widthCase } from "./scale-growth.ts";
 import { idleComparisonCase } from "./scale-idle.ts";
 import { largePolicyCase } from "./scale-policy.ts";
 import { failoverCpuCase, slowStartsCase } from "./scale-starts.ts";
@@ -21,6 +22,10 @@ import { bySize } from "./size.ts";
 export const scaleCases: readonly FleetCase[] = [
   { name: "slow-starts", limitSeconds: 900, measure: slowStartsCase },
   { name: "failover-cpu", limitSeconds: 1800, measure: failoverCpuCase },
+  { name: "change-cost", limitSeconds: 2700, measure: changeCostCase },
+  { name: "change-counts", limitSeconds: 1800, measure: changeCountsCase },
+  { name: "page-cost", limitSeconds: 900, measure: pageCostCase },
+  { name: "idle-growth", limitSeconds: 2700, measure: idleGrowthCase },
   { name: "growth", limitSeconds: 2700, measure: growthCase },
   { name: "width", limitSeconds: 2700, measure: widthCase },
   { name: "mass-start", limitSeconds: 600, measure: massStartCase },

@@ -12,27 +12,20 @@ import { WorkLog } from "./work-log.ts";
 
 export async function* massStartCase({ directory, size }: CaseInit): AsyncGenerator<CaseResult> {
   const { hosts, guests } = elevenHosts(size);
-  const start = async (hasRecords: boolean) => {
-    await using fleet = await ProcessFleet.start(directory, hosts - 1, hasRecords);
-    if (size !== "tiny") await fleet.untilSteady();
-    const lostBefore = fleet.leasesLost;
-    const cpuBefore = agentSeconds(fleet);
-    const ms = 1000 * (await fleet.promise(guests));
-    if (hasRecords) await fleet.untilRecorded(guests);
-    const ballots = sum((await Promise.all(fleet.hosts.map((host) => host.work()))).map(({ prepares }) => prepares));
-    return { ms, ballots, cpuSeconds: agentSeconds(fleet) - cpuBefore, leasesLost: fleet.leasesLost - lostBefore };
-  };
-  const [recorded, plain] = [await start(true), await start(false)];
+  await using fleet = await ProcessFleet.start(directory, hosts - 1);
+  if (size !== "tiny") await fleet.untilSteady();
+  const [lostBefore, cpuBefore] = [fleet.leasesLost, agentSeconds(fleet)];
+  const ms = 1000 * (await fleet.promise(guests));
+  await fleet.untilRecorded(guests);
+  const prepares = sum((await Promise.all(fleet.hosts.map((host) => host.work()))).map((work) => work.prepares));
+  const cpuMs = 1000 * (agentSeconds(fleet) - cpuBefore);
   const what = `start of ${guests} guests on ${hosts} agents`;
   yield {
-    figures: [
-      { group: "scale", program: what, ms: [recorded.ms] },
-      { group: "scale", program: `${what}, without records`, ms: [plain.ms] },
-    ],
+    figures: [{ group: "scale", program: what, ms: [ms] }],
     notes: [
-      `${what}: ${((1000 * recorded.cpuSeconds) / hosts / guests).toFixed(1)} ms of CPU time per host and guest, ${(recorded.ballots / guests).toFixed(2)} PREPAREs per guest, and ${(recorded.ms / plain.ms).toFixed(2)} times as long as without records.`,
+      `${what}: ${(cpuMs / hosts / guests).toFixed(1)} ms of CPU time per host and guest, and ${(prepares / guests).toFixed(2)} PREPAREs per guest.`,
     ],
-    targets: [{ what: `${what}: leases lost`, limit: 0, seen: recorded.leasesLost, unit: "" }],
+    targets: [{ what: `${what}: leases lost`, limit: 0, seen: fleet.leasesLost - lostBefore, unit: "" }],
   };
 }
 
@@ -46,18 +39,13 @@ function elevenHosts(size: CaseInit["size"]) {
 
 export async function* pushCase({ directory, size }: CaseInit): AsyncGenerator<CaseResult> {
   const { hosts, guests } = elevenHosts(size);
-  const small = await (async () => {
-    await using fleet = await ProcessFleet.start(directory, 2);
-    return await measurePushes(fleet, 0, size);
-  })();
   await using fleet = await ProcessFleet.start(directory, hosts - 1);
   const tenth = await measurePushes(fleet, guests / 10, size);
   const large = await measurePushes(fleet, guests, size);
   yield {
-    figures: [small, tenth, large].map(({ what, ms }) => ({ group: "scale", program: `${what}, until it runs`, ms })),
+    figures: [tenth, large].map(({ what, ms }) => ({ group: "scale", program: `${what}, until it runs`, ms })),
     notes: [tenth, large].map(
-      ({ what, bytes, ms }) =>
-        `${what}: ${(bytes / 1000).toFixed(1)} kB per host besides the policy, and ${(median(ms) / median(small.ms)).toFixed(1)} times as long as with 3 hosts and none.`,
+      ({ what, bytes }) => `${what}: ${(bytes / 1000).toFixed(1)} kB per host besides the policy.`,
     ),
     targets: [
       {
@@ -72,7 +60,7 @@ export async function* pushCase({ directory, size }: CaseInit): AsyncGenerator<C
 
 /** The bytes are all that a host receives, less one copy of the policy and what it receives in as long an idle time. */
 async function measurePushes(fleet: ProcessFleet, guests: number, size: CaseInit["size"]) {
-  if (guests > 0) await fleet.push(guests);
+  await fleet.push(guests);
   await fleet.untilAllRun(guests, 600_000);
   await fleet.untilRecorded(guests);
   if (size !== "tiny") await fleet.untilRecordsNamed();
@@ -114,7 +102,7 @@ async function* measureHostLoss(
 ): AsyncGenerator<CaseResult> {
   const what = `${hosts} agents and ${guests} guests`;
   // The guests are adopted, because 31 agents that share two cores start only about one guest per second.
-  await using fleet = await ProcessFleet.start(directory, hosts - 1, true, guests);
+  await using fleet = await ProcessFleet.start(directory, hosts - 1, { running: guests });
   const log = new WorkLog(fleet);
   // This process stands in for the dead-man of most hosts, so it needs the same priority.
   if (size !== "tiny") setPriority(-20);

@@ -2,14 +2,18 @@ import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { textRequest } from "../../packages/agent/src/api/socket-request.ts";
-import { launcher } from "../support/launcher.ts";
+import { launcher, launcherIn } from "../support/launcher.ts";
 import type { Figure, Target } from "./figures.ts";
+import { median } from "./fleet-figures.ts";
 import { measureInterleaved } from "./process.ts";
 import { bySize, type Size } from "./size.ts";
 
 const conditions = ["all well", "half silent", "none runs", "all twice"];
 const pages = ["/", "/?guest=web1999"];
+const thisCheckout = fileURLToPath(new URL("../..", import.meta.url));
+const requestsPerSample = 5;
 
 export async function measureViews(
   directory: string,
@@ -40,31 +44,58 @@ export async function viewTargetsOf(socketPath: string, fleet: string): Promise<
   return targetsOf(fleet, status?.wallSeconds ?? Number.NaN, await responseSeconds(socketPath, "/", 21));
 }
 
-async function measureCondition(parent: string, fleet: string, runs: number): Promise<readonly Figure[]> {
-  const directory = mkdtempSync(join(parent, "views-"));
-  const socketPath = join(directory, "agent.sock");
-  // Use the agent's V8 flags, which trade speed for memory.
-  const [, semiSpace = "", flags] = /dead-man\) y=(\d+);.*? m="([^"]+)"/.exec(readFileSync(launcher, "utf8")) ?? [];
-  const execArgv = flags?.replace("$y", semiSpace).split(" ");
-  if (execArgv === undefined) throw new Error(`cannot find the agent's Node options in ${launcher}`);
-  const agent = fork(new URL("./views-agent.ts", import.meta.url), [directory, fleet], { execArgv });
-  try {
-    await once(agent, "message", { signal: AbortSignal.timeout(60_000) });
-    const figures: Figure[] = [];
-    const requests = 3 * runs;
-    const common = { fleet, guests: 2_000 };
-    for (const path of [...pages, "/v1/status", "/metrics"]) {
+/** Compares the CPU time of the page with that of another checkout, in turns. Returns the medians in seconds. */
+export async function comparePage(parent: string, checkout: string, size: Size) {
+  const results: { readonly condition: string; readonly ours: number; readonly theirs: number }[] = [];
+  for (const condition of size === "tiny" ? conditions.slice(0, 1) : conditions) {
+    using current = await startViewsAgent(parent, condition, thisCheckout);
+    using other = await startViewsAgent(parent, condition, checkout);
+    const secondsOf = async ({ agent, socketPath }: typeof current) => {
       const before = await cpuSecondsOf(agent);
-      const wallSeconds = await responseSeconds(socketPath, path, requests);
-      const cpuSeconds = ((await cpuSecondsOf(agent)) - before) / requests;
-      figures.push({ ...common, program: path, wallSeconds, cpuSeconds, peakMib: 0, runs: requests });
+      // A collection of garbage falls into every few requests, so a sample must span several.
+      await responseSeconds(socketPath, "/", requestsPerSample);
+      return ((await cpuSecondsOf(agent)) - before) / requestsPerSample;
+    };
+    const [ours, theirs]: [number[], number[]] = [[], []];
+    while (ours.length < bySize(size, 1, 3, 5)) {
+      ours.push(await secondsOf(current));
+      theirs.push(await secondsOf(other));
     }
-    const program = { command: launcher, args: ["status", "--socket", socketPath] };
-    const samples = await measureInterleaved([{ program, runs }]);
-    return [...figures, ...samples.map((sample) => ({ ...common, ...sample, program: "berth status", runs }))];
-  } finally {
-    agent.kill();
+    results.push({ condition, ours: median(ours), theirs: median(theirs) });
   }
+  return results;
+}
+
+async function startViewsAgent(parent: string, condition: string, checkout: string) {
+  const directory = mkdtempSync(join(parent, "views-"));
+  // Use the agent's V8 flags, which trade speed for memory.
+  const script = readFileSync(launcherIn(checkout), "utf8");
+  const [, semiSpace = "", flags] = /dead-man\) y=(\d+);.*? m="([^"]+)"/.exec(script) ?? [];
+  const execArgv = flags?.replace("$y", semiSpace).split(" ");
+  if (execArgv === undefined) throw new Error(`cannot find the agent's Node options in ${launcherIn(checkout)}`);
+  const agent = fork(join(checkout, "test/bench/views-agent.ts"), [directory, condition], { execArgv });
+  await once(agent, "message", { signal: AbortSignal.timeout(120_000) }).catch((error: unknown) => {
+    agent.kill();
+    throw error;
+  });
+  return { agent, socketPath: join(directory, "agent.sock"), [Symbol.dispose]: () => void agent.kill() };
+}
+
+async function measureCondition(parent: string, fleet: string, runs: number): Promise<readonly Figure[]> {
+  using served = await startViewsAgent(parent, fleet, thisCheckout);
+  const { agent, socketPath } = served;
+  const figures: Figure[] = [];
+  const requests = 3 * runs;
+  const common = { fleet, guests: 2_000 };
+  for (const path of [...pages, "/v1/status", "/metrics"]) {
+    const before = await cpuSecondsOf(agent);
+    const wallSeconds = await responseSeconds(socketPath, path, requests);
+    const cpuSeconds = ((await cpuSecondsOf(agent)) - before) / requests;
+    figures.push({ ...common, program: path, wallSeconds, cpuSeconds, peakMib: 0, runs: requests });
+  }
+  const program = { command: launcher, args: ["status", "--socket", socketPath] };
+  const samples = await measureInterleaved([{ program, runs }]);
+  return [...figures, ...samples.map((sample) => ({ ...common, ...sample, program: "berth status", runs }))];
 }
 
 /** Returns the median time from a request to the last byte of its response. */

@@ -14,6 +14,8 @@ export const releases = {
   stopTable: "e1c77372b6880bbfb396d4598777ede59b241098",
   /** The last release without pinned claims and the standby. */
   unpinned: "b746111f56cd8c8a4c63302d191b85dd7f1d8396",
+  /** The last release in which a change makes every host work on every guest. The benchmark's targets refer to it. */
+  beforeChangeCosts: "a6eb01e578941fa4b772313bafa87de0d1cf8928",
   latest: "a6eb01e578941fa4b772313bafa87de0d1cf8928",
 } as const;
 

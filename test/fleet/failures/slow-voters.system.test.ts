@@ -18,7 +18,7 @@ test("three agents whose syncs take a second fail over without repeating work, a
   const delayFile = join(directory, "sync-delay-ms");
   vi.stubEnv("LD_PRELOAD", buildSlowDisk(directory, delayFile, directory));
   onTestFinished(() => void vi.unstubAllEnvs());
-  await using fleet = await ProcessFleet.start(directory, 2, true, guests);
+  await using fleet = await ProcessFleet.start(directory, 2, { running: guests });
   await fleet.adopt(guests);
   await fleet.untilRecordsNamed();
   const [victim] = fleet.hosts.splice(1, 1);
