@@ -62,9 +62,12 @@ export class Channel implements Caller {
     });
   }
 
-  /** Whether the daemon can be asked to close the connection now. */
+  /**
+   * Whether the daemon can be asked to close the connection now. A client with event callbacks never asks, because that
+   * call is one more during which it could be disconnected; see `#mustLinger`.
+   */
   get mayClose(): boolean {
-    return this.#calls.free && !this.#mustLinger;
+    return this.#calls.free && !this.hasCallbacks;
   }
 
   /** libvirtd 9 can crash while it frees the event callbacks of a client that has disconnected during a call. */

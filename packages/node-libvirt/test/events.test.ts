@@ -106,6 +106,15 @@ describe("separate events", () => {
     await expect.poll(() => server.peers.map(({ socket }) => socket.destroyed)).toEqual([true, true]);
   });
 
+  it("end their socket without a call, during which libvirtd 9 could crash", async () => {
+    await using server = await startServer();
+    const connection = await connect(server.uri, { separateEvents: true });
+    await connection.domains.onLifecycle(() => {});
+    await connection.close();
+    await expect.poll(() => server.peers.map(({ socket }) => socket.destroyed)).toEqual([true, true]);
+    expect(server.peers.map(({ wasAskedToClose }) => wasAskedToClose)).toEqual([true, false]);
+  });
+
   it.each([0, 1])("end with the whole connection if socket %i is lost", async (index) => {
     await using server = await startServer();
     const connection = await connect(server.uri, { separateEvents: true });

@@ -26,6 +26,7 @@ export interface ReceivedCall {
 export class Peer {
   readonly socket: Socket;
   readonly calls: ReceivedCall[] = [];
+  wasAskedToClose = false;
   readonly keepAlives: FrameHeader[] = [];
 
   constructor(socket: Socket) {
@@ -185,6 +186,7 @@ export class ScriptedServer {
         break;
       case open.number:
       case close.number:
+        peer.wasAskedToClose = header.procedure === close.number;
         peer.reply(call, open.result, undefined);
         break;
       default:
