@@ -35,11 +35,22 @@ export class GuestFileSystems {
     }
   }
 
-  /** Ends Berth's own freeze, if there is one. */
-  async thaw(): Promise<void> {
-    if (!(await this.#mark.isSet())) return;
-    await this.#command("guest-fsfreeze-thaw", freezeSeconds);
+  /**
+   * Ends Berth's own freeze, if there is one. Windows ends a freeze by itself after 10 s, and then fails the thaw.
+   *
+   * @returns the error of a thaw after which the file systems are thawed all the same
+   */
+  async thaw(): Promise<{ readonly lapse?: unknown }> {
+    if (!(await this.#mark.isSet())) return {};
+    const outcome = await this.#command("guest-fsfreeze-thaw", freezeSeconds).then(
+      () => ({}),
+      async (lapse: unknown) => {
+        if ((await this.#command("guest-fsfreeze-status").catch(() => "unknown")) !== "thawed") throw lapse;
+        return { lapse };
+      },
+    );
     await this.#mark.set(false);
+    return outcome;
   }
 
   #command(execute: string, seconds?: number): Promise<unknown> {

@@ -13,7 +13,7 @@ const creation = {
     // Neither waits for the other: the storage may hang, and the guest may not respond.
     const [recovery, thawing] = [
       promiseOf(recoverCreation(creationPorts(subject, isBackup), files)),
-      images && thaw(images),
+      images && thaw(images, subject.warn),
     ];
     await Promise.allSettled([recovery, thawing]);
     await thawing;

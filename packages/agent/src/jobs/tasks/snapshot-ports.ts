@@ -53,7 +53,7 @@ export function externalPorts(subject: SnapshotGuest, name: string): ExternalPor
       subject.withImages((images) =>
         withFrozenFileSystems(images, common.warn, () => images.overlays.switchTo(overlays, files)),
       ),
-    thaw: () => subject.withImages(thaw),
+    thaw: () => subject.withImages((images) => thaw(images, common.warn)),
     isWrittenByGuest: (path) => subject.withImages(async (images) => (await images.snapshotsIn(path)) !== undefined),
     describe: (overlays) =>
       subject.withImages(async (images) => {

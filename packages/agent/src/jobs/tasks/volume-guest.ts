@@ -81,7 +81,7 @@ export function resume(job: RunningTask): Promise<void> {
 
 export async function release(job: RunningTask): Promise<void> {
   await resume(job);
-  await ifActive(job, thaw);
+  await ifActive(job, (images) => thaw(images, job.warn));
 }
 
 /** Captures each disk. Several disks show the same moment only if the guest does not execute in between. */
