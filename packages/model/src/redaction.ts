@@ -12,6 +12,16 @@ const absolutePath = String.raw`(?:^|[\s"'=(>])/[^\s"'?&,;:]{0,1024}`;
 const rule = (source: string): RegExp => new RegExp(source, "gis");
 /** A join token is a base64url JSON array, so it begins with `WyI` or `WyJ`. Its first 80 characters hold no secret. */
 const joinToken = rule(String.raw`(\bberth1-)Wy[IJ][\w-]{80,}`);
+/** A password may be typed with any character unescaped, so it extends to the last `@` of its word. */
+const password = String.raw`(?:(?!://)\S){1,4096}(?=@)`;
+const urlUser = String.raw`://[^/\s:"[]*:`;
+/** `://host:8080/a@b` is a valid URL without a password, and such URLs name disks. */
+const port = String.raw`\d+[.:]?(?:[/?#,;\s"'\`<>)\]]|$)`;
+const urlPassword = [
+  `(?!${port})${password}`,
+  String.raw`[^/\s"]+(?=@)`,
+  String.raw`(?!${port}|\s)(?:(?!://)[^\n@]){1,64}[^\s@](?=@[\w[])`,
+].join("|");
 const rules = [
   rule(String.raw`(<(?:cookie|setup:cloud-init)\b[^<>]*(?<!/)>)[^<]+`),
   rule(`(<initenv name=[^<>]{0,64}${name}[^<>]{0,64}(?<!/)>)[^<]+`),
@@ -20,17 +30,22 @@ const rules = [
   rule(String.raw`(${name}(?:${quote})\s*:\s*(${quote}))(?:\\.|[^\\])*?(?=\2|$)`),
   rule(`(${name}=)(?<!${absolutePath})${bareValue}`),
   rule(String.raw`(--(?:passw(?:or)?d|secret) +)(?:"[^"\n]*"|'[^'\n]*'|${bareValue})`),
-  rule(String.raw`(://[^/\s:@"]*:)[^/\s"]+(?=@)`),
+  rule(`(${urlUser})(?:${urlPassword})`),
+  // The URL of a proxy needs no scheme.
+  rule(String.raw`(_proxy=["']?[^/\s:]*:)(?!//)${password}`),
   rule(String.raw`(\bberth-(?:host|fleet)-key-\d+ )(?:[\w+/=]{43,}|[\w+/=]{16,}$)`),
   joinToken,
   rule("(-----BEGIN [A-Z ]*PRIVATE KEY-----).*?(?=-----END|$)"),
 ];
 
 /** Also matches prose such as "no token: create one", which is acceptable only in text that leaves the site. */
-const thoroughRules = [...rules, rule(String.raw`(${name}: *["']?)[^\s"'\\,]+`)];
+const thoroughRules = [...rules, rule(String.raw`(${name}: *["']?)[^\s"'\\,]+`), rule(`(${urlUser})${password}`)];
 
 /** Prefilter for the rules. Most text does not match, and so costs only one scan. */
-const mayContainSecret = new RegExp(String.raw`${name}|<cookie|<setup:|PRIVATE KEY|berth1-|-key-\d|://[^/\s]*@`, "i");
+const mayContainSecret = new RegExp(
+  String.raw`${name}|<cookie|<setup:|PRIVATE KEY|berth1-|-key-\d|_proxy=|${urlUser}(?:${password}|[^/\s]*@|.{1,130}@)`,
+  "i",
+);
 const secretKey = /^(?:pass(?:wd|word|phrase)|UserData|SecretAccessKey|SessionToken)$/i;
 
 /** Commands look guests up by the names and paths in API responses, so these must arrive unaltered. */

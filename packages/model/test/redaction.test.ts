@@ -17,6 +17,14 @@ const texts = [
   "file=/dev/sdb,password=hunter2",
   "/usr/sbin/fence password=hunter2",
   "esx://root:hun@hunter2@vcenter/dc",
+  "Invalid URL: http://ann:a/b?c#hunter2@proxy:3128",
+  "http://ann@shop.example:hunter2@proxy",
+  'socks5://ann:a"hunter2@proxy',
+  "http://ann:my dear hunter2@proxy",
+  "http://ann:12#hunter2@proxy",
+  "http://ann:a@b/hunter2@[::1]",
+  "http://:hunter2@proxy",
+  "HTTPS_PROXY=ann:hunter2@proxy:3128",
   "https://host/disk?password=hunter2&x=1",
   "fence --password hunter2 --plug 3",
   `berth-fleet-key-1 ${"hunter2".repeat(6)}+/= 0123`,
@@ -35,6 +43,7 @@ it.each(texts)("hides the secret in %s", (text) => {
 
 it("keeps the text around a secret", () => {
   expect(redact("<graphics passwd='a b' port='5900'/>")).toBe("<graphics passwd='***' port='5900'/>");
+  expect(redact("http://ann:a/b@proxy:3128/ or ops@example.org")).toBe("http://ann:***@proxy:3128/ or ops@example.org");
   expect(redactJson('{"password":"a","tokens":3}')).toBe('{"password":"***","tokens":3}');
 });
 
@@ -42,6 +51,9 @@ it.each([
   "berth token: specify one token, or --all",
   "--passphrase-file FILE",
   "qemu+ssh://root@host:22/system",
+  "rbd://mon1:6789,mon2:6789/vms/web@monday",
+  "nbd://[2001:db8::1]:10809/web@monday",
+  "http://proxy:3128: failed, so tell ops@example.org",
   "<secret type='ceph' uuid='1234'/>",
   "guest secret: started",
   "berth1-prometheus-frontend-01",
@@ -57,4 +69,5 @@ it.each([
 it("also hides prose that resembles a secret in thorough mode", () => {
   expect(redactJson('["fence","password=hunter2"]', { thorough: true })).toBe('["fence","password=***"]');
   expect(redact("password: hunter2, port: 1", { thorough: true })).toBe("password: ***, port: 1");
+  expect(redact("http://ann:12/hunter2@proxy", { thorough: true })).toBe("http://ann:***@proxy");
 });
