@@ -47,6 +47,14 @@ test("a host that was away catches up, ignores what it cannot use, and prefers i
   expect(berth("h3", "events")).toContain("ignores the fleet setting notify.command");
 });
 
+test("webhooks from a file become one receiver each on every host", async () => {
+  const file = `${stateDir("h1")}/webhooks`;
+  writeFileSync(file, "slack=http://127.0.0.1:1/one,gotify=http://127.0.0.1:2/message?token=two\n");
+  berth("h1", "config", "set", "--fleet", "notify.webhook", "--value-file", file);
+  expect(shown("h2")).toContain("http://127.0.0.1:1/*** (slack), http://127.0.0.1:2/*** (gotify)");
+  berth("h1", "config", "unset", "--fleet", "notify.webhook");
+});
+
 test("a secret reaches the hosts, but no output or log, and goes with its setting", async () => {
   const file = (host: string, name: string) => readFileSync(`${stateDir(host)}/${name}`, "utf8");
   await agent("h1").putSetting(signSetting(stateDir("h1"), "notify.webhook", true, "no URL, but swordfish"));

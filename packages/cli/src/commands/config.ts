@@ -39,8 +39,9 @@ export function define(command: Command, session: Session): void {
     "change a setting of the whole fleet",
     "Changes a setting on every host whose own files do not set it.",
   )
-    .argument("<value>", "separate several mail addresses with commas")
-    .action((key: string, value: string, options: SettingOptions) => setForFleet(key, value, options, session));
+    .argument("[value...]", "separate several addresses or webhooks with commas or spaces; `-` reads them from stdin")
+    .option("--value-file <file>", "read the value from this file, which keeps a secret URL out of process lists")
+    .action((key: string, words: string[], options: SettingOptions) => setForFleet(key, words, options, session));
   forFleet("unset", "remove a setting of the whole fleet", "Removes a setting of the fleet.").action(
     (key: string, options: SettingOptions) => setForFleet(key, undefined, options, session),
   );

@@ -4,12 +4,12 @@ import { type AgentOptions, addAgentOptions, connect } from "../core/agent-sessi
 import { CliError } from "../core/cli-error.ts";
 import { addConfirmOption, type ConfirmOptions } from "../core/confirm.ts";
 import { addOperatorOption, requesterName } from "../core/operation.ts";
+import { listed } from "../core/options.ts";
 import { parseEnd, parsePeriod } from "../core/period.ts";
 import { parseResource } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
 import { beginHold, endHold, switchOff } from "../hold/hold-actions.ts";
 import { holdView } from "../hold/hold-view.ts";
-import { collect } from "../membership/fleet-options.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes, wantsData } from "../output/outcomes.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {
@@ -28,7 +28,7 @@ export function define(command: Command, session: Session): void {
     .option("--for <period>", "duration from now, 24h at most")
     .addOption(new Option("--until <time>", "end time, such as 04:00").conflicts("for"))
     .addOption(new Option("--end", "end the hold now").conflicts(["for", "until"]))
-    .option("--without <host>", "proceed without these members (comma-separated) if they cannot take part", collect)
+    .option("--without <host>", "proceed without these members (comma-separated) if they cannot take part", listed)
     .addOption(
       new Option(
         "--switching-off",

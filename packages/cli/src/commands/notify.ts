@@ -20,12 +20,16 @@ export function define(command: Command, session: Session): void {
         await (await connect(options, session)).reportFailure(options.failure);
         return session.note("The failure is recorded, and goes to any receivers that the fleet has.");
       }
-      const { items, asSeenBy } = await (await connect(options, session)).testNotifications();
+      const client = await connect(options, session);
+      const since = new Date().toISOString();
+      const { items, asSeenBy } = await client.testNotifications();
       if (items.length === 0)
         throw new CliError("NOT_FOUND", `the agent of ${asSeenBy} has no receiver`, {
           remedy: "Add `notify` to /etc/berth/config.yaml, and run `systemctl restart berth-agent`.",
         });
       await session.list(receiverView, items, outputChoice(options), { asSeenBy });
+      for (const { code, text } of (await client.events({ since })).items)
+        if (code === "PROXY_BYPASSED") session.note(`warning: ${text}.`, "yellow");
       if (items.some(({ problem }) => problem !== null)) session.exitCode = exitCodes.error;
     });
 }

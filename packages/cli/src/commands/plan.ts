@@ -5,9 +5,8 @@ import { type PassRequest, runPass } from "../converge/pass-command.ts";
 import { type AgentOptions, addSocketOption, connect, isInFleet } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { abbreviateList } from "../core/confirm.ts";
-import { addOutputOptions, addPassOptions, outputChoice, type PassOptions } from "../core/options.ts";
+import { addOutputOptions, addPassOptions, listed, outputChoice, type PassOptions } from "../core/options.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
-import { collect } from "../membership/fleet-options.ts";
 import { fleetPlanNotes, fleetPlanView } from "../views/fleet-plan-view.ts";
 import { planColumns } from "../views/pass-view.ts";
 
@@ -19,7 +18,7 @@ export function define(command: Command, session: Session): void {
   command.argument("[file...]", "policy files (default: the configured policy)");
   addSocketOption(addPassOptions(addOutputOptions(command)))
     .option("--fleet", "show only the failover plan of the whole fleet")
-    .option("--without <host>", "show the failover plan for the loss of these hosts (comma-separated)", collect)
+    .option("--without <host>", "show the failover plan for the loss of these hosts (comma-separated)", listed)
     .addHelpText("after", help)
     .action((files: string[], options: Options) => plan(files, options, session));
 }

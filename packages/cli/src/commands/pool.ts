@@ -1,28 +1,21 @@
-import { hash } from "node:crypto";
-import { resolve } from "node:path";
 import type { VolumeItem } from "@berth/agent/status/items/site-items";
-import { readBytes } from "@berth/runtime/state/read-file";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { confirmLoss } from "../core/confirm.ts";
-import { addOutputOptions, outputChoice } from "../core/options.ts";
+import { addOutputOptions, listed, outputChoice } from "../core/options.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
 import { addChangeOptions } from "../guests/change-options.ts";
-import { reading } from "../guests/option-errors.ts";
 import { runJob } from "../guests/run-job.ts";
 import { addFleetOptions } from "../membership/fleet-options.ts";
 import { distribute, type SettingOptions, signed } from "../membership/fleet-setting.ts";
 import type { ListView } from "../output/list-view.ts";
 import { addOutcomeOption } from "../output/outcomes.ts";
 import type { SignOptions } from "../policy/sign.ts";
+import type { PoolOptions } from "../pools/pool-options.ts";
 
-interface AddOptions extends SettingOptions {
-  readonly hosts?: string;
-  readonly monitors?: string;
-  readonly user?: string;
-  readonly keyFile?: string;
+interface AddOptions extends SettingOptions, PoolOptions {
   readonly anyway?: true;
 }
 
@@ -32,10 +25,10 @@ export function define(command: Command, session: Session): void {
     .description("Checks a pool on its hosts, and adds it. This needs the fleet key.")
     .argument("<name>", "its name")
     .argument("<source>", "dir:PATH, rbd:POOL or drbd:VOLUME-GROUP")
-    .option("--hosts <hosts>", "drbd: the two hosts, as h1,h2 or with the addresses of a link, as h1=192.0.2.1")
-    .option("--monitors <addresses>", "rbd: the monitors, separated by commas (default: those of ceph.conf)")
-    .option("--user <name>", "rbd: Ceph's user (default: libvirt)")
-    .option("--key-file <file>", "rbd: that user's key, as `ceph auth get-key` prints it")
+    .option("--hosts <hosts>", "drbd: the two hosts, as h1,h2 or with the addresses of a link, as h1=192.0.2.1", listed)
+    .option("--monitors <addresses>", "rbd: the monitors, as in mon_host of ceph.conf (default: that file's)", listed)
+    .option("--user <name>", "rbd: Ceph's user (default: that of the keyring, or libvirt)")
+    .option("--key-file <file>", "rbd: that user's key, as `ceph auth get-key` prints it, or a keyring")
     .option("--anyway", "dir and rbd: add it although some hosts cannot use it")
     .action((name: string, source: string, options: AddOptions) => add(name, source, options, session));
   addFleetOptions(addOutcomeOption(command.command("remove")))
@@ -84,8 +77,8 @@ const volumeView: ListView<VolumeItem> = {
 };
 
 async function add(name: string, source: string, options: AddOptions, session: Session): Promise<void> {
-  const key = options.keyFile === undefined ? undefined : readCephKey(options.keyFile);
-  const pool = poolOf(name, source, options);
+  const { readPool } = await import("../pools/pool-options.ts");
+  const { pool, key } = readPool(name, source, options, (text) => session.note(`warning: ${text}.`, "yellow"));
   const candidate = await signed(`pools.${name}`, pool, key, options, session);
   const client = await connect(options, session);
   if ((await client.list("pools")).items.some((each) => each.name === name))
@@ -125,45 +118,4 @@ async function remove(name: string, options: SettingOptions, session: Session): 
     throw new CliError("NOT_FOUND", `the fleet has no pool "${name}"`, { remedy: "See `berth get pools`." });
   await distribute("pool remove", `pool/${name}`, setting, options, session);
   session.note(`The pool ${name} is removed. Its volumes stay, and their guests keep running.`);
-}
-
-function poolOf(name: string, source: string, { hosts, monitors, user, keyFile }: AddOptions) {
-  const [, type, place = ""] = /^(dir|rbd|drbd):(.+)$/s.exec(source) ?? [];
-  if (type === undefined) throw new CliError("USAGE", `"${source}" is not dir:PATH, rbd:POOL or drbd:VOLUME-GROUP`);
-  if ((hosts !== undefined) !== (type === "drbd"))
-    throw new CliError("USAGE", "a drbd pool needs --hosts, and no other takes it");
-  if ((keyFile !== undefined) !== (type === "rbd") || (type !== "rbd" && (monitors ?? user) !== undefined))
-    throw new CliError("USAGE", "an rbd pool needs --key-file, and no other takes that, --monitors or --user");
-  if (type === "dir") return { type, path: resolve(place) };
-  if (type === "drbd")
-    return {
-      type,
-      group: place,
-      hosts: hosts?.split(",").map((each) => ({ host: each.split("=")[0], address: each.split("=")[1] })),
-    };
-  const client = user?.replace(/^client\./, "") ?? "libvirt";
-  // The same pool gets the same secret again, so that its guests follow a new key.
-  const uuid = hash("sha256", JSON.stringify([name, place, client, monitors])).replace(
-    /(.{8})(.{4})(.{4})(.{4})(.{12}).*/,
-    "$1-$2-$3-$4-$5",
-  );
-  return {
-    type,
-    pool: place,
-    servers: monitors?.toLowerCase().split(",") ?? [],
-    auth: { user: client, type: "ceph", uuid },
-  };
-}
-
-/** Also accepts a keyring with one user. */
-function readCephKey(file: string): string {
-  const [key, other] =
-    String(reading("--key-file", file, () => readBytes(file, "configuration", { allowPipe: true }))).match(
-      /\bA[\w+/]{37,}=*/g,
-    ) ?? [];
-  if (key === undefined || other !== undefined)
-    throw new CliError("USAGE", `--key-file: ${file} does not contain exactly one Ceph key`, {
-      remedy: "Write it with `ceph auth get-key client.NAME`.",
-    });
-  return key;
 }

@@ -3,7 +3,7 @@ import { type AgentOptions, addAgentOptions, connect } from "../core/agent-sessi
 import { CliError } from "../core/cli-error.ts";
 import { requireFenced } from "../core/confirm.ts";
 import { operatorName, prepare } from "../core/operation.ts";
-import { repeated } from "../core/options.ts";
+import { listed } from "../core/options.ts";
 import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 
@@ -17,8 +17,8 @@ interface Options extends AgentOptions, OutcomeOptions {
 
 export function define(command: Command, session: Session): void {
   command
-    .option("--dead <host>", "a host that stays off permanently, or until it is wiped; repeat for each host", repeated)
-    .option("--i-have-fenced <host>", "the same names again, confirming that you have verified they are off", repeated)
+    .option("--dead <host>", "a host that stays off permanently, or until it is wiped; repeat for each host", listed)
+    .option("--i-have-fenced <host>", "the same names again, confirming that you have verified they are off", listed)
     .option("--operator <name>", "who confirms it, recorded in the voter configuration (default: the current user)")
     .requiredOption("--reason <text>", "reason, recorded in the voter configuration")
     .option("--confirm <text>", "the fleet's name, instead of typing it at the prompt");

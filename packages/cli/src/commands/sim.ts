@@ -1,4 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
+import { splitList } from "@berth/model/typed-list";
 import { readFailure, readUtf8 } from "@berth/runtime/state/read-file";
 import type { ControlRequest } from "@berth/sandbox/control";
 import { type Command, Option } from "commander";
@@ -206,9 +207,10 @@ function withDirectory(command: Command): Command {
 }
 
 function groupsIn(text: string): readonly (readonly string[])[] {
-  const groups = text.split("|").map((group) => group.split(",").map((name) => name.trim()));
+  const groups = text.split("|").map(splitList);
   const names = groups.flat();
-  if (names.includes("")) throw new CliError("USAGE", `"${text}" is not a partition such as h1,h2|h3,h4,h5`);
+  if (groups.some(({ length }) => length === 0))
+    throw new CliError("USAGE", `"${text}" is not a partition such as h1,h2|h3,h4,h5`);
   const duplicate = names.find((name, index) => names.indexOf(name) !== index);
   if (duplicate !== undefined) throw new CliError("USAGE", `${duplicate} is named twice in "${text}"`);
   return groups;

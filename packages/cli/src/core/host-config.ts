@@ -64,9 +64,9 @@ async function configInit(options: HostOptions, session: Session): Promise<Confi
 
 async function parseUris(texts: readonly string[]): Promise<BerthConfig["uris"]> {
   if (texts.length === 0) return {};
-  const { parseUriSetting } = await import("@berth/runtime/config/config-sources");
+  const { parseUriSettings } = await import("@berth/runtime/config/config-sources");
   try {
-    return Object.fromEntries(texts.map(parseUriSetting).map(({ type, uri }) => [type, uri]));
+    return Object.assign({}, ...texts.map(parseUriSettings));
   } catch (error) {
     throw new CliError("USAGE", `--uri: ${(error as Error).message}`, { cause: error });
   }

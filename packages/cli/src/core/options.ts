@@ -1,3 +1,4 @@
+import { splitList } from "@berth/model/typed-list";
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
 import { outputFormats } from "../output/list-view.ts";
 import { CliError } from "./cli-error.ts";
@@ -82,7 +83,7 @@ export function addPassOptions(command: Command): Command {
       new Option(
         "-b, --bundlesequence <bundles>",
         "evaluate these bundles instead of the policy's bundlesequence",
-      ).argParser((text: string) => text.split(",")),
+      ).argParser(listed),
     )
     .option("--detailed-exitcode", "exit 2 when changes are pending or promises are not kept");
   return addHostOptions(command);
@@ -91,7 +92,7 @@ export function addPassOptions(command: Command): Command {
 const className = /^[a-zA-Z0-9_]+$/;
 
 function collectClasses(text: string, before: readonly string[] = []): readonly string[] {
-  const names = text.split(",").map((name) => name.trim());
+  const names = listed(text);
   for (const name of names) {
     if (!className.test(name)) {
       throw new InvalidArgumentError(`"${name}" is not a class name: letters, digits and _ only.`);
@@ -100,6 +101,15 @@ function collectClasses(text: string, before: readonly string[] = []): readonly 
   return [...before, ...names];
 }
 
+/** Parses an option that takes a list. The items may be given in one value, by repeating the option, or both. */
+export function listed(text: string, before: readonly string[] = []): readonly string[] {
+  const items = splitList(text);
+  // An unset variable in a script must not read as a missing option.
+  if (items.length === 0) throw new InvalidArgumentError("The list is empty.");
+  return [...before, ...items];
+}
+
+/** Parses an option that may be repeated, but whose value may contain commas and spaces, as a path does. */
 export function repeated(text: string, before: readonly string[] = []): readonly string[] {
   return [...before, text];
 }

@@ -1,13 +1,13 @@
 import type { Command } from "commander";
 import { Option } from "commander";
 import { CliError } from "../core/cli-error.ts";
-import { choiceOption } from "../core/options.ts";
+import { choiceOption, listed } from "../core/options.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import { version } from "../version.ts";
 import { startAgentUnit } from "./agent-unit.ts";
-import { addFleetOptions, collect, type FleetOptions, stateDirOf } from "./fleet-options.ts";
+import { addFleetOptions, type FleetOptions, stateDirOf } from "./fleet-options.ts";
 import { recordDone } from "./preconditions.ts";
 import { profileNames } from "./profile-command.ts";
 import { readToken, tokenSources } from "./token-input.ts";
@@ -81,13 +81,13 @@ export function addAddressOptions(command: Command): Command {
     .option(
       "--listen <address>",
       "address to listen on for peers, such as /ip4/192.0.2.7/tcp/7946; may be repeated",
-      collect,
+      listed,
     )
-    .option("--advertise <address>", "address to advertise to peers instead; may be repeated", collect)
+    .option("--advertise <address>", "address to advertise to peers instead; may be repeated", listed)
     .option(
       "--join-listen <address>",
       "address to listen on for joining hosts (default: the peer port plus one)",
-      collect,
+      listed,
     );
 }
 

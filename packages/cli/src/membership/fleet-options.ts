@@ -19,7 +19,3 @@ export async function stateDirOf({ config, stateDir }: FleetOptions, session: Se
   const options = { ...(config !== undefined && { config }), ...(stateDir !== undefined && { stateDir }) };
   return (await readHostConfig(options, session)).stateDir;
 }
-
-export function collect(text: string, before: readonly string[] = []): readonly string[] {
-  return [...before, ...text.split(",").map((part) => part.trim())];
-}

@@ -6,6 +6,7 @@ import { type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import { type Progress, uninterrupted, waitUntil } from "../waiting/wait.ts";
 import { type FleetOptions, stateDirOf } from "./fleet-options.ts";
 import { recordDone } from "./preconditions.ts";
+import { readSettingValue } from "./setting-value.ts";
 
 export type SettingOptions = FleetOptions & OutcomeOptions;
 
@@ -58,23 +59,21 @@ export async function distribute(
   await printOutcomes([{ act, target, outcome: "done", details: { lacking } }], options, session, self);
 }
 
-/** @param text undefined removes the setting */
+/** @param words the typed value; undefined removes the setting */
 export async function setForFleet(
   key: string,
-  text: string | undefined,
-  options: SettingOptions,
+  words: readonly string[] | undefined,
+  options: SettingOptions & { readonly valueFile?: string },
   session: Session,
 ): Promise<void> {
-  const { fleetKeys, secretKeys } = await import("@berth/runtime/config/fleet-settings");
+  const { fleetKeys } = await import("@berth/runtime/config/fleet-settings");
   if (!fleetKeys.includes(key))
     throw new CliError("USAGE", `${key} cannot be set for the fleet`, {
       remedy: `These can: ${fleetKeys.join(", ")}. \`berth pool add\` adds a pool.`,
     });
-  const isSecret = secretKeys.includes(key);
-  const value = text === undefined ? null : isSecret || (key === "notify.mail" ? text.split(/\s*,\s*/) : text);
-  const setting = await signed(key, value, isSecret ? text : undefined, options, session);
-  await distribute(text === undefined ? "config unset" : "config set", `setting/${key}`, setting, options, session);
-  session.note(
-    `${key} is ${text === undefined ? "no longer set for the fleet" : "set on every host whose own files do not set it"}.`,
-  );
+  const given = words && readSettingValue(key, words, options.valueFile);
+  const setting = await signed(key, given?.value ?? null, given?.secret, options, session);
+  await distribute(given === undefined ? "config unset" : "config set", `setting/${key}`, setting, options, session);
+  if (given === undefined) session.note(`${key} is no longer set for the fleet.`);
+  else session.note(`${key} is set on every host whose own files do not set it: ${given.summary}`);
 }

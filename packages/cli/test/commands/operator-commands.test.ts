@@ -141,20 +141,22 @@ describe("valid operator commands", () => {
     expect(agent.operated[0]).toMatchObject({ operator: "ann" });
   });
 
-  it("reset-quorum makes this host the only voter", async () => {
-    majorityLost();
-    const dead = "--dead h2 --dead h3 --i-have-fenced h2 --i-have-fenced h3";
-    expect((await berth(`reset-quorum ${dead} --operator ann --reason fire --confirm shop`)).exitCode).toBe(0);
-    expect(agent.operated).toEqual([
-      {
-        kind: "reset-quorum",
-        voters: [{ voter: "disk-h1", host: "h1" }],
-        deadHosts: ["h2", "h3"],
-        operator: "ann",
-        reason: "fire",
-      },
-    ]);
-  });
+  it.each(["--dead h2 --dead h3 --i-have-fenced h2 --i-have-fenced h3", "--dead h2,h3 --i-have-fenced h3,h2"])(
+    "reset-quorum %s makes this host the only voter",
+    async (dead) => {
+      majorityLost();
+      expect((await berth(`reset-quorum ${dead} --operator ann --reason fire --confirm shop`)).exitCode).toBe(0);
+      expect(agent.operated).toEqual([
+        {
+          kind: "reset-quorum",
+          voters: [{ voter: "disk-h1", host: "h1" }],
+          deadHosts: ["h2", "h3"],
+          operator: "ann",
+          reason: "fire",
+        },
+      ]);
+    },
+  );
 
   it("reset-quorum works on a non-voter once all voters are declared dead", async () => {
     majorityLost(["h2", "h3"]);

@@ -1,7 +1,7 @@
 import type { CloudLogin, EnvironmentResources, GuestPromise, StaticAddresses } from "@berth/model";
 import type { PromiseIteration } from "../evaluate/run-promise.ts";
 import type { AttributeReader } from "./environment-attributes.ts";
-import { type MetaTag, metaTags, parseMetaTag } from "./meta-tags.ts";
+import { listAdvice, type MetaTag, metaTags, parseMetaTag } from "./meta-tags.ts";
 import { isIntactKey, isPublicKey } from "./public-key.ts";
 import { addressProblem } from "./static-addresses.ts";
 
@@ -61,7 +61,7 @@ export function readBuildTags(
     iteration.context.state.findings.add("GUEST_META_INVALID", position, `meta: ${message}`, { severity: "warning" });
   const [account, devices] = [loginOf(meta), tagValues(meta, deviceTag)];
   const ip = addressesOf(meta);
-  const ipProblem = ip && addressTagProblem(ip, account);
+  const ipProblem = ip && addressTagProblem(ip, account, meta);
   const login = account && { ...account, ...(ip && !ipProblem && { ip }) };
   problems.push(ipProblem);
   for (const { why, blocksBuild } of problems.filter((each) => each !== undefined))
@@ -75,6 +75,10 @@ export function readBuildTags(
     if (!isIntactKey(key))
       warn(
         `the data of cloud_key number ${index + 1} is not a complete ${key.split(" ")[0]} key, so sshd ignores it; copy it again from its .pub file`,
+      );
+    else if (/\s.*\b(?:ssh|ecdsa|sk)-[\w@.-]+ AAAA/.test(key))
+      warn(
+        `cloud_key number ${index + 1} has a second key, which sshd takes for a comment; repeat the tag for each key`,
       );
   const buildProblem = problems.find((each) => each?.blocksBuild)?.why;
   return {
@@ -96,11 +100,17 @@ function addressesOf(meta: readonly string[]): StaticAddresses | undefined {
   return { addresses, gateways: tagValues(meta, "cloud_gateway"), dns: tagValues(meta, "cloud_dns") };
 }
 
-function addressTagProblem(ip: StaticAddresses, login: CloudLogin | undefined): TagProblem | undefined {
+function addressTagProblem(
+  ip: StaticAddresses,
+  login: CloudLogin | undefined,
+  meta: readonly string[],
+): TagProblem | undefined {
   if (login === undefined)
     return { why: "cloud_address needs a cloud_key, cloud_password or cloud_user_data", blocksBuild: false };
   const problem = addressProblem(ip);
-  return problem === undefined ? undefined : { why: `cloud_address cannot be used: ${problem}`, blocksBuild: false };
+  if (problem === undefined) return undefined;
+  const advice = meta.filter(isBuildTag).map(listAdvice).join("");
+  return { why: `cloud_address cannot be used: ${problem}${advice}`, blocksBuild: false };
 }
 
 function lenientProblem({ type, resources }: Guest, entry: string): TagProblem | undefined {

@@ -1,5 +1,6 @@
 /** The `meta` tags that Berth interprets on a guest. All other tags are ignored. */
 import type { PlacementTags } from "@berth/model";
+import { splitList } from "@berth/model/typed-list";
 import { evaluateClassExpression } from "../class-expression/class-expression.ts";
 import type { PromiseIteration } from "../evaluate/run-promise.ts";
 
@@ -94,6 +95,19 @@ export function parseMetaTag(entry: string): { readonly tag?: MetaTag; readonly 
   return { ...(metaTags.has(name) && { tag: name as MetaTag }), value: value.trim() };
 }
 
+const repeatableTags: readonly MetaTag[] = ["apart", "with", "prefer", "cloud_address", "cloud_gateway", "cloud_dns"];
+
+/**
+ * Advice for an invalid value that looks like a list. A tag takes one value, because `meta` is already a list, and
+ * because hosts of older releases would ignore a tag that others split.
+ */
+export function listAdvice(entry: string): string {
+  const { tag, value } = parseMetaTag(entry);
+  const items = splitList(value);
+  if (tag === undefined || !repeatableTags.includes(tag) || items.length < 2) return "";
+  return ` (repeat the tag for each value: ${items.map((item) => `"${tag}=${item}"`).join(", ")})`;
+}
+
 /** Reads the placement tags. An invalid tag causes a warning and is ignored. */
 export function readPlacement(
   iteration: PromiseIteration,
@@ -106,7 +120,7 @@ export function readPlacement(
     const read = readTag(tag, value, placement, iteration);
     if (read !== false) placement = { ...placement, ...read };
     else {
-      const message = `meta: ${tag} must be ${metaTags.get(tag)?.[0]}, not ${JSON.stringify(value)}; the tag is ignored`;
+      const message = `meta: ${tag} must be ${metaTags.get(tag)?.[0]}, not ${JSON.stringify(value)}${listAdvice(entry)}; the tag is ignored`;
       const { position } = iteration.attributes.get("meta")?.value ?? iteration.promise;
       iteration.context.state.findings.add("GUEST_META_INVALID", position, message, { severity: "warning" });
     }

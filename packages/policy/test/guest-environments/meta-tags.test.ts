@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { metaTags, parseMetaTag } from "../../src/guest-environments/meta-tags.ts";
+import { evaluate } from "../evaluation-support.ts";
 
 /** This list is closed, because a site may use any other name without the prefix. */
 const released =
@@ -14,4 +15,21 @@ test("every tag that release 0.4.0 did not read begins with berth_", () => {
 test("only the tags of the table are read", () => {
   expect(parseMetaTag(" mode = gossip ")).toEqual({ tag: "mode", value: "gossip" });
   expect(parseMetaTag("cloud_region=north").tag).toBeUndefined();
+});
+
+const key = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${"A".repeat(43)} ann`;
+const login = [`cloud_key=${key}`, "cloud_address=192.0.2.10/24"];
+
+test.each([
+  [["apart=web,db"], '(repeat the tag for each value: "apart=web", "apart=db")'],
+  [["with=web db"], '"with=web", "with=db"'],
+  [["prefer=h1, h2"], '"prefer=h1", "prefer=h2"'],
+  [[...login, "cloud_dns=192.0.2.53,192.0.2.54"], '"cloud_dns=192.0.2.53", "cloud_dns=192.0.2.54"'],
+  [[`cloud_key=${key},${key}`], "has a second key"],
+])("the list in the tags %j causes a warning that says how to write it", (tags, advice) => {
+  const { diagnostics } = evaluate(`bundle agent main { guest_environments: "a"
+    environment_host => "any", environment_type => "kvm", meta => { ${tags.map((tag) => `"${tag}"`).join(", ")} }; }`);
+  expect(diagnostics.filter(({ code }) => code === "GUEST_META_INVALID")).toMatchObject([
+    { severity: "warning", message: expect.stringContaining(advice) },
+  ]);
 });

@@ -3,6 +3,7 @@ import * as z from "zod";
 import type { AgentConfig, GuestRule } from "./agent-config.ts";
 import { diskFenceNeeds, diskFencePattern } from "./disk-fence.ts";
 import { fencingSchema, toFencing } from "./fencing-file.ts";
+import { listOf } from "./list-schema.ts";
 import { notifySchema } from "./notify-file.ts";
 import { parseOnIsolated } from "./on-isolated.ts";
 
@@ -43,8 +44,8 @@ export const agentFileShape = {
   socket: absolutePath.optional(),
   socket_group: z.string().max(64).optional(),
   observer_group: z.string().max(64).optional(),
-  listen: z.array(address).optional(),
-  peer_addresses: z.record(z.string().min(1), z.array(address)).optional(),
+  listen: listOf(address).optional(),
+  peer_addresses: z.record(z.string().min(1), listOf(address)).optional(),
   mdns: z.boolean().optional(),
   network_key: absolutePath.optional(),
   watchdog: absolutePath.optional(),
@@ -55,7 +56,7 @@ export const agentFileShape = {
     .string()
     .regex(/^$|^[^\s]+:\d{1,5}$/, "host:port is needed, or an empty string to turn it off")
     .optional(),
-  http_names: z.array(z.string().regex(/^[\w.-]{1,253}$/, "a host name without a port is needed")).optional(),
+  http_names: listOf(z.string().regex(/^[\w.-]{1,253}$/, "a host name without a port is needed")).optional(),
   pass_period: z.number().min(1).max(86_400).optional(),
   guest_defaults: guestRule.optional(),
   guests: z.record(z.string().min(1), guestRule).optional(),

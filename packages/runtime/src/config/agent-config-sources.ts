@@ -1,3 +1,4 @@
+import { splitList } from "@berth/model/typed-list";
 import { AgentError } from "../agent-error.ts";
 import { type AgentConfig, defaultAgentConfig, type GuestRule } from "./agent-config.ts";
 import type { PartialAgentConfig } from "./agent-config-file.ts";
@@ -39,19 +40,19 @@ type Reader = (text: string, name: string) => PartialAgentConfig;
 
 const levels = ["debug", "info", "warn", "error"] as const;
 
-/** Lists are comma-separated. Per-peer addresses and guest rules can be set only in files. */
+/** Per-peer addresses and guest rules can be set only in files. */
 const variables: Readonly<Record<string, Reader>> = {
   BERTH_RUN_DIR: (runDir) => ({ runDir }),
   BERTH_SOCKET: (socketPath) => ({ socketPath }),
   BERTH_SOCKET_GROUP: (socketGroup) => ({ socketGroup }),
   BERTH_OBSERVER_GROUP: (observerGroup) => ({ observerGroup }),
-  BERTH_LISTEN: (text) => ({ listen: text.split(",").map((address) => address.trim()) }),
+  BERTH_LISTEN: (text) => ({ listen: splitList(text) }),
   BERTH_MDNS: (text, name) => ({ mdns: oneOf(name, text, ["true", "false"]) === "true" }),
   BERTH_NETWORK_KEY: (networkKeyFile) => ({ networkKeyFile }),
   BERTH_WATCHDOG: (watchdog) => ({ watchdog }),
   BERTH_DISK_FENCE: (text, name) => ({ diskFence: diskFence(name, text) }),
   BERTH_HTTP_LISTEN: (text) => ({ httpListen: text === "off" ? "" : text }),
-  BERTH_HTTP_NAMES: (text) => ({ httpNames: text.split(",").map((name) => name.trim()) }),
+  BERTH_HTTP_NAMES: (text) => ({ httpNames: splitList(text) }),
   BERTH_PASS_PERIOD: (text, name) => ({ passPeriodSeconds: positive(name, text) }),
   BERTH_LOG_LEVEL: (text, name) => ({ logLevel: oneOf(name, text, levels) }),
   BERTH_STANDBY: (text, name) => ({ standby: oneOf(name, text, ["true", "false"]) === "true" }),

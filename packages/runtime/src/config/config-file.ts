@@ -3,6 +3,7 @@ import * as z from "zod";
 import { agentFileShape, type PartialAgentConfig, toAgentConfig } from "./agent-config-file.ts";
 import type { BerthConfig } from "./berth-config.ts";
 import { type PartialConfig, plainDirectory } from "./config-sources.ts";
+import { listOf } from "./list-schema.ts";
 import { readYaml } from "./yaml-text.ts";
 
 /** Loaded only if a file exists, because the YAML and schema libraries load slower than a short command runs. */
@@ -17,7 +18,7 @@ const cloud = z.object(cloudShape).strict().optional();
 export const fileSchema = z.strictObject({
   uris: z.partialRecord(z.enum(guestTypes), z.string().min(1)).optional(),
   clouds: z.object({ ec2: cloud, eucalyptus: cloud }).strict().optional(),
-  classes: z.array(className).optional(),
+  classes: listOf(className).optional(),
   policy: absolutePath.optional(),
   state_dir: absolutePath.optional(),
   volume_dir: z.string().regex(plainDirectory.pattern, `${plainDirectory.expected} is needed`).optional(),

@@ -8,6 +8,7 @@ import type { PartialAgentConfig } from "./agent-config-file.ts";
 import { environmentAgentConfig, resolveAgentConfig } from "./agent-config-sources.ts";
 import { type BerthConfig, defaultConfig } from "./berth-config.ts";
 import { environmentConfig, overlay, type PartialConfig } from "./config-sources.ts";
+import { splitUrls, type UrlSetting, webhooksOf } from "./notify.ts";
 
 const defaultConfigFile = "/etc/berth/config.yaml";
 
@@ -69,6 +70,7 @@ export function ignoredSettings(init: ConfigInit, layers: readonly ConfigLayer[]
       ({ name }) =>
         `the fence devices in ${name} are not used, because ${last?.name} replaces them; list all in one file`,
     ),
+    ...layers.flatMap(joinedUrls),
     ...layers.flatMap((layer) =>
       [...replaceableMaps(layer)].flatMap(([key, map]) => {
         const winner = layers.findLast((each) => replaceableMaps(each).has(key)) ?? layer;
@@ -77,6 +79,16 @@ export function ignoredSettings(init: ConfigInit, layers: readonly ConfigLayer[]
         return `${key} in ${layer.name} is not used, because ${winner.name} replaces it as a whole; put all its keys in one file`;
       }),
     ),
+  ];
+}
+
+function joinedUrls({ name, agent: { notify = {} } }: ConfigLayer): string[] {
+  const isJoined = (url: UrlSetting | undefined) => typeof url === "string" && splitUrls(url).length > 1;
+  return [
+    ...(isJoined(notify.heartbeat) ? [`notify.heartbeat in ${name} is not used, because it has several URLs`] : []),
+    ...(webhooksOf(notify).some(({ url }) => isJoined(url))
+      ? [`an entry of notify.webhook in ${name} is not used, because it has several URLs; give each its own entry`]
+      : []),
   ];
 }
 

@@ -1,4 +1,5 @@
 import { type GuestType, guestTypes } from "@berth/model";
+import { splitList, splitListBefore } from "@berth/model/typed-list";
 import { AgentError } from "../agent-error.ts";
 import type { BerthConfig } from "./berth-config.ts";
 
@@ -14,8 +15,15 @@ export function overlay(lower: BerthConfig, higher: PartialConfig): BerthConfig 
   };
 }
 
-/** Parses `type=URI`, the format of `--uri` and BERTH_URIS. @throws AgentError CONFIG_INVALID */
-export function parseUriSetting(text: string): { type: GuestType; uri: string } {
+/** A URI may contain a comma, as in libvirt's `sshauth=agent,privkey`. */
+const uriSettingStart = new RegExp(String.raw`(?:${guestTypes.join("|")})=|(?:\w+=)?[\w+.-]+://`);
+
+/** Parses a list of `type=URI`, the format of `--uri` and BERTH_URIS. @throws AgentError CONFIG_INVALID */
+export function parseUriSettings(text: string): BerthConfig["uris"] {
+  return Object.fromEntries(splitListBefore(text, uriSettingStart).map(parseUriSetting));
+}
+
+function parseUriSetting(text: string): [GuestType, string] {
   const split = text.indexOf("=");
   const type = text.slice(0, Math.max(split, 0));
   const uri = text.slice(split + 1);
@@ -25,21 +33,14 @@ export function parseUriSetting(text: string): { type: GuestType; uri: string } 
       remedy: "write it like kvm=qemu:///system",
     });
   }
-  return { type: known, uri };
+  return [known, uri];
 }
 
 type Reader = (text: string) => PartialConfig;
 
-/** Lists are comma-separated, because classes and libvirt URIs contain no commas. */
 const variables: Readonly<Record<string, Reader>> = {
-  BERTH_URIS: (text) => ({
-    uris: Object.fromEntries(
-      listOf(text)
-        .map(parseUriSetting)
-        .map(({ type, uri }) => [type, uri]),
-    ),
-  }),
-  BERTH_CLASSES: (text) => ({ classes: listOf(text).map((name) => className("BERTH_CLASSES", name)) }),
+  BERTH_URIS: (text) => ({ uris: parseUriSettings(text) }),
+  BERTH_CLASSES: (text) => ({ classes: splitList(text).map((name) => className("BERTH_CLASSES", name)) }),
   BERTH_POLICY: (text) => ({ policyPath: text }),
   BERTH_STATE_DIR: (text) => ({ stateDir: text }),
   BERTH_VOLUME_DIR: (text) => ({ volumeDir: directoryOf("BERTH_VOLUME_DIR", text) }),
@@ -59,13 +60,6 @@ export function environmentConfig(env: Readonly<Record<string, string | undefine
     if (text !== undefined && text !== "") result = { ...result, ...read(text) };
   }
   return result;
-}
-
-function listOf(text: string): string[] {
-  return text
-    .split(",")
-    .map((item) => item.trim())
-    .filter((item) => item !== "");
 }
 
 function className(variable: string, name: string): string {

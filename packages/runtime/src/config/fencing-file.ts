@@ -1,6 +1,7 @@
 import { basename } from "node:path";
 import * as z from "zod";
 import { type FenceDevice, type FencingConfig, fenceKinds } from "./fencing.ts";
+import { listOf } from "./list-schema.ts";
 
 const secretName = /^(?!.*[_-](?:script|file|path)$).*(?:passw|secret|token|community|api[_-]?key|[_-]kg$)/i;
 
@@ -39,8 +40,12 @@ const device = z.strictObject({
 
 const section = z.strictObject({
   action: z.enum(["off", "reboot"]).optional(),
-  devices: z.record(z.string().regex(/^[\w.-]+$/), device),
-  levels: z.array(z.union([z.string(), z.array(z.string()).min(1)])).optional(),
+  devices: z.record(z.string().regex(/^[\w.-]+$/), device, {
+    error: ({ code }) => (code === "invalid_key" ? "a device's name has letters, digits, _, . and - only" : undefined),
+  }),
+  levels: z
+    .array(listOf(z.string(), { min: 1 }), "a list of levels such as [ipmi, [pdu_a, pdu_b]] is needed")
+    .optional(),
 });
 
 export const fencingSchema = section.superRefine((content, context) => {
@@ -58,7 +63,7 @@ export function toFencing(content: z.infer<typeof section>): FencingConfig {
   const devices = Object.entries(content.devices).map(([name, given]) => toDevice(name, given));
   // The default is one level. With a level per device, cutting one of two power supplies would count as a fence.
   const all = devices.filter(({ cuts }) => cuts !== "nfs-locks").map(({ name }) => name);
-  return { action: content.action ?? "off", devices, levels: content.levels?.map((level) => [level].flat()) ?? [all] };
+  return { action: content.action ?? "off", devices, levels: content.levels ?? [all] };
 }
 
 function toDevice(name: string, { agent, cuts, parameters: common, hosts }: z.infer<typeof device>): FenceDevice {

@@ -2,6 +2,7 @@
 import * as z from "zod";
 import { readOrUndefined } from "../state/read-text.ts";
 import { agentFileShape, type PartialAgentConfig, toAgentConfig } from "./agent-config-file.ts";
+import { splitWebhooks, webhookFormats, webhooksMax } from "./notify.ts";
 import { type Pool, poolName, poolSchema } from "./pool.ts";
 
 /** Version 1 of a setting, as hosts store and send it. Of two with the same key, the higher `serial` counts. */
@@ -20,7 +21,7 @@ export const fleetSettingSchema = z.object({
 export type FleetSetting = z.infer<typeof fleetSettingSchema>;
 
 /** Their values are URLs with tokens, which are stored as the setting's secret. */
-export const secretKeys: readonly string[] = ["notify.webhook", "notify.heartbeat"];
+const secretKeys: readonly string[] = ["notify.webhook", "notify.heartbeat"];
 export const fleetKeys: readonly string[] = [
   ...["notify.mail", "notify.mail_from", "notify.webhook_format", ...secretKeys],
   ...["mode", "on_isolated", "keep", "data"].map((name) => `guest_defaults.${name}`),
@@ -63,18 +64,20 @@ export function fleetValues(settings: readonly Pick<FleetSetting, "key" | "value
       else report(parse.error);
     } else if (fleetKeys.includes(key)) {
       const given = secretKeys.includes(key) ? secret?.text : parsedJson(value);
-      const entry = { [name]: key === "notify.webhook" ? webhookList(String(given)) : (given ?? null) };
+      const entry = { [name]: key === "notify.webhook" ? splitWebhooks(String(given)) : (given ?? null) };
       const { error } = sections.safeParse({ [section]: entry });
       if (error === undefined) content[section] = { ...content[section], ...entry };
+      else if (secretKeys.includes(key)) problems.push(`${key}: ${urlProblem(key)}`);
       else report(error);
     } else problems.push(`${key}: this release has no such fleet setting`);
   }
   return { agent: toAgentConfig(sections.parse(content)), pools, problems };
 }
 
-/** Reads words of the form `URL` or `FORMAT=URL`. */
-function webhookList(text: string): unknown[] {
-  return [...text.matchAll(/(?:(\w+)=)?(\S+)/g)].map(([, format, url]) => (format ? { url, format } : url));
+/** The messages of the configuration file would advise `{ file: PATH }`, which the fleet cannot have. */
+function urlProblem(key: string): string {
+  if (key !== "notify.webhook") return "an http or https URL is needed";
+  return `up to ${webhooksMax} http or https URLs are needed, each alone or after one of ${webhookFormats.join("=, ")}=`;
 }
 
 function parsedJson(text: string): unknown {

@@ -1,10 +1,14 @@
 import { hiddenSecret } from "@berth/model";
+import { splitListBefore } from "@berth/model/typed-list";
 
 /** A URL, or a file that contains it. The configuration is readable by all users, and a file need not be. */
 export type UrlSetting = string | { readonly file: string };
 
 export const webhookFormats = ["json", "slack", "discord", "teams", "ntfy", "gotify"] as const;
 export type WebhookFormat = (typeof webhookFormats)[number];
+
+/** Hosts tell each other of at most 16 receivers. */
+export const webhooksMax = 12;
 
 type Webhook =
   | string
@@ -36,6 +40,25 @@ export function webhooksOf({
         ? { url: each, format: webhook_format }
         : { url: "url" in each ? each.url : { file: each.file }, format: each.format ?? webhook_format },
     );
+}
+
+/** Also matches a mistyped format or scheme, and a quote, so that such an entry is refused and joins no other. */
+const urlStart = /["'<[(]*(?:[\w-]+\s*[=:]\s*)?(?:[a-z][a-z\d+.-]*:\/\/|https?:\/)/i;
+
+/** A comma or space separates URLs only where the next one begins. Anywhere else, it is part of the URL. */
+export function splitUrls(text: string): string[] {
+  const urls = splitListBefore(text, urlStart);
+  return urls.length === 1 ? [text.trim()] : urls;
+}
+
+/** Reads a list of `URL` or `FORMAT=URL`, in which no URL has a space. The entries are not validated. */
+export function splitWebhooks(text: string): { url: string; format?: string }[] {
+  return splitUrls(text).flatMap((each) => each.match(/\S+/g)?.map(webhookEntry) ?? []);
+}
+
+export function webhookEntry(text: string): { url: string; format?: string } {
+  const [, format, url = text] = /^(\w+)=(.*)$/s.exec(text) ?? [];
+  return { url, ...(format !== undefined && { format }) };
 }
 
 export function isHttpUrl(text: string): boolean {

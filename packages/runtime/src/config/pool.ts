@@ -3,7 +3,10 @@ import * as z from "zod";
 
 export const poolName = z.string().regex(/^[A-Za-z0-9][\w-]{0,31}$/, "up to 32 letters, digits and dashes are needed");
 const word = z.string().regex(/^\w[\w.+-]{0,126}$/, "a name of letters, digits, dots and dashes is needed");
-const replicaHost = z.object({ host: z.string().min(1), address: z.union([z.ipv4(), z.ipv6()]).optional() });
+const replicaHost = z.object({
+  host: z.string().min(1),
+  address: z.union([z.ipv4(), z.ipv6()], "an IP address is needed").optional(),
+});
 
 export const poolSchema = z.discriminatedUnion("type", [
   z.object({ type: z.literal("dir"), path: z.string().regex(/^(?:\/[^/$\p{Cc}]+)+$/u, "an absolute path is needed") }),

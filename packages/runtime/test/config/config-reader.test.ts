@@ -4,7 +4,7 @@ import { beforeEach, expect, test } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { defaultConfig, uriOf } from "../../src/config/berth-config.ts";
 import { readAgentConfig, readAgentPaths, readConfig } from "../../src/config/config-reader.ts";
-import { parseUriSetting } from "../../src/config/config-sources.ts";
+import { parseUriSettings } from "../../src/config/config-sources.ts";
 
 let directory: string;
 let file: string;
@@ -118,12 +118,33 @@ test.each([
   await expect(readConfig({ file, env })).rejects.toThrow(named);
 });
 
+test.each([",", " ", ", "])("reads lists in variables and keys that are separated by %j", async (separator) => {
+  const uris = { kvm: "qemu+libssh://h1/system?sshauth=agent,privkey", test: "test:///default" };
+  const listen = ["/ip4/192.0.2.1/tcp/7946", "/ip6/2001:db8::1/tcp/7946"];
+  const expected = { config: { classes: ["a", "b"] }, agent: { listen, httpNames: ["a.test", "b.test"] } };
+  const [classes, names, addresses] = [["a", "b"], ["a.test", "b.test"], listen].map((list) => list.join(separator));
+  writeFileSync(file, `classes: ${classes}\nhttp_names: ${names}\nlisten: ${addresses}\n`);
+  expect(await readAgentConfig({ file, env: {} })).toMatchObject(expected);
+
+  writeFileSync(file, "");
+  const env = { BERTH_CLASSES: classes, BERTH_HTTP_NAMES: names, BERTH_LISTEN: addresses };
+  expect(await readAgentConfig({ file, env })).toMatchObject(expected);
+  expect(parseUriSettings(`kvm=${uris.kvm}${separator}test=${uris.test}`)).toEqual(uris);
+});
+
+test.each([
+  ["classes: { a: b }", "classes: a list such as [a, b] is needed"],
+  ["fencing: { devices: {}, levels: [{ a: b }] }", "fencing.levels.0: a list such as"],
+  ["fencing: { devices: { a b: {} } }", "a device's name has letters"],
+])("says what `%s` should be", async (text, message) => {
+  expect(await findingsOf(text)).toContain(message);
+});
+
 test("splits --uri at the first equals sign", () => {
-  expect(parseUriSetting("test=test+unix:///default?socket=/a=b")).toEqual({
-    type: "test",
-    uri: "test+unix:///default?socket=/a=b",
+  expect(parseUriSettings("test=test+unix:///default?socket=/a=b")).toEqual({
+    test: "test+unix:///default?socket=/a=b",
   });
-  for (const wrong of ["kvm", "kvm=", "=x", "vmware=esx://h/"]) expect(() => parseUriSetting(wrong)).toThrow(wrong);
+  for (const wrong of ["kvm", "kvm=", "=x", "vmware=esx://h/"]) expect(() => parseUriSettings(wrong)).toThrow(wrong);
 });
 
 test("maps each type to its default or configured URI; esx has no default", () => {

@@ -51,3 +51,51 @@ test("the fleet can have several webhooks, and its format does not apply to a ho
   ]);
   expect(used({ notify: { webhook: "http://c/" } })).toEqual([{ url: "http://c/", format: "json" }]);
 });
+
+const stored = (text: string) => fleetValues([{ key: "notify.webhook", value: "true", secret: { salt: "", text } }]);
+
+function configured(webhook: unknown) {
+  const result = parseConfigFile("config.yaml", JSON.stringify({ notify: { webhook } }));
+  return result.ok ? webhooksOf(result.agent.notify ?? {}) : result.findings;
+}
+
+test.each([",", ", ", " ", " , ", ";", "\n"])("webhooks with %j between them are two receivers", (separator) => {
+  const text = `http://a/1,2${separator}ntfy=HTTPS://b/?token=3`;
+  const both = (format: string) => [
+    { url: "http://a/1,2", format },
+    { url: "HTTPS://b/?token=3", format: "ntfy" },
+  ];
+  expect(webhooksOf(stored(text).agent.notify ?? {})).toEqual(both("json"));
+  expect(configured(text)).toEqual(both("json"));
+  expect(configured([{ url: text, format: "slack" }])).toEqual(both("slack"));
+});
+
+test.each(["http://a/?tags=x,y", "http://a/x,y=1;z", "http://a/?x=1,2&next=https://b/", "http://a/x,"])(
+  "the URL %s stays one receiver",
+  (url) => {
+    expect(webhooksOf(stored(url).agent.notify ?? {})).toEqual([{ url, format: "json" }]);
+    expect(configured(url)).toEqual([{ url, format: "json" }]);
+  },
+);
+
+test("a stored list with an invalid entry is ignored as a whole, and its problem has no secret", () => {
+  const { agent, problems } = stored("http://a/,gotfy=http://b/s3cret");
+  expect(agent.notify).toBeUndefined();
+  expect(problems).toEqual([expect.stringMatching(/^notify.webhook: up to 12 http or https URLs(?!.*s3cret)/)]);
+});
+
+test.each(["heartbeat: http://a/,http://b/", "webhook: http://a/,gotfy=http://b/"])(
+  "`%s` causes a warning, but does not keep the agent from starting",
+  async (line) => {
+    const init = { file: `${testDirectory()}/config.yaml`, env: {} };
+    writeFileSync(init.file, `notify:\n  ${line}\n`);
+    const { layers } = await readConfigLayers(init);
+    expect(ignoredSettings(init, layers)).toEqual([expect.stringContaining("has several URLs")]);
+  },
+);
+
+test("mail addresses may be one string", () => {
+  expect(parseConfigFile("config.yaml", "notify:\n  mail: ops@example.org, root\n")).toMatchObject({
+    agent: { notify: { mail: ["ops@example.org", "root"] } },
+  });
+});
