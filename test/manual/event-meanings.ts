@@ -137,6 +137,7 @@ export const eventMeanings: Readonly<Record<string, Readonly<Record<string, stri
     LIFE_ENDS: "The agent stops as planned. An agent run without this event has crashed.",
     NOTIFIED: "A notification was sent.",
     NOTIFY_FAILED: "A notification could not be sent.",
+    PROXY_BYPASSED: "A notification was sent directly, because the host's proxy failed or cannot be used.",
     PEER_DOWN: "A peer became unreachable.",
     PEER_UP: "A peer became reachable.",
     STATE_DISK_FULL: "The disk with Berth's state is full.",

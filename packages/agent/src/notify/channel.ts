@@ -2,7 +2,7 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import type { EventLog } from "../core/events/event-log.ts";
 import type { ReceiverItem } from "../status/items/site-items.ts";
 import { Digest, type DigestState } from "./digest.ts";
-import { DeliveryError } from "./http-delivery.ts";
+import { type Delivery, DeliveryError } from "./http-delivery.ts";
 import { type Notification, substitutes } from "./message.ts";
 import type { Receiver } from "./receivers.ts";
 
@@ -16,6 +16,7 @@ export class Channel {
   nextMs = 0;
   failures = 0;
   #problem: string | null = null;
+  #bypass: string | undefined;
   readonly #eventLog: Pick<EventLog, "write">;
 
   constructor(receiver: Receiver, eventLog: Pick<EventLog, "write">, stored?: DigestState) {
@@ -37,10 +38,16 @@ export class Channel {
     return error === undefined;
   }
 
+  /** The operator who asks for a test is also told of a bypass that was reported before. */
+  async test(message: Notification): Promise<void> {
+    this.#bypass = undefined;
+    await this.send(message);
+  }
+
   async send(message: Notification, ...[next, ...rest]: readonly Notification[]): Promise<DeliveryError | undefined> {
     const { kind, target } = this.receiver;
     const error = await this.receiver.send(message).then(
-      () => undefined,
+      (delivery) => this.#reportBypass(delivery),
       (cause: unknown) => (cause instanceof DeliveryError ? cause : new DeliveryError(reasonOf(cause))),
     );
     if (error !== undefined && error.message !== this.#problem)
@@ -59,5 +66,17 @@ export class Channel {
     if (error?.isRefusal && error.retryAfterMs === 0 && next !== undefined) return this.send(next, ...rest);
     this.failures = error === undefined ? 0 : this.failures + 1;
     return error;
+  }
+
+  /** A heartbeat would otherwise repeat the warning every minute. */
+  #reportBypass({ bypass }: Delivery): undefined {
+    const { kind, target } = this.receiver;
+    if (bypass !== undefined && bypass !== this.#bypass)
+      this.#eventLog.write({
+        level: "warning",
+        code: "PROXY_BYPASSED",
+        text: `${kind} (${target}) was sent directly, because ${bypass}`,
+      });
+    this.#bypass = bypass;
   }
 }

@@ -1,11 +1,13 @@
 /** Chooses the ways to a receiver. A host's proxy may serve only downloads, so it is never the only way. */
-import { BlockList, isIPv6 } from "node:net";
+import { BlockList, isIP, isIPv6 } from "node:net";
 import { parseEnv } from "node:util";
+import { splitList } from "@berth/model/typed-list";
 import { readOrUndefined } from "@berth/runtime/state/read-text";
+import { hostOf, parseProxy, portOf, type UnusableProxy, type UsableProxy } from "./proxy.ts";
 
 export interface Route {
   /** Absent for a direct connection. */
-  readonly proxy?: string;
+  readonly proxy?: UsableProxy | UnusableProxy;
 }
 
 /** Returns the routes in the order in which they are tried. */
@@ -14,27 +16,28 @@ export function routesTo(url: URL): readonly [Route, Route?] {
   // Logins get the variables of /etc/environment, but services do not.
   const sources = [process.env, parseEnv(readOrUndefined("/etc/environment") ?? "")];
   const read = (name: string) => sources.flatMap((each) => each[name] ?? each[name.toUpperCase()] ?? [])[0] ?? "";
-  const proxy = read(url.protocol.replace(":", "_proxy")).replace(/^(?!$|\w+:\/\/)/, "http://");
-  const exempt =
-    read("no_proxy")
-      .toLowerCase()
-      .match(/[^,\s]+/g) ?? [];
-  if (!/^https?:/.test(proxy) || exempt.some((entry) => namesHost(entry, url))) return [{}];
+  const variable = [url.protocol.replace(":", "_proxy"), "all_proxy"].find((name) => read(name).trim() !== "");
+  const exempt = splitList(read("no_proxy").toLowerCase());
+  if (variable === undefined || exempt.some((entry) => namesHost(entry, url))) return [{}];
+  const proxy = parseProxy(variable, read(variable));
   // Release 0.4.0 ignored subnets, so a receiver in one of them may depend on the proxy.
   return exempt.some((entry) => isInRange(entry, url)) ? [{}, { proxy }] : [{ proxy }, {}];
 }
 
-/** As for curl, a domain includes its subdomains. */
+/** As for curl, a domain includes its subdomains, a final dot does not count, and addresses are compared by value. */
 function namesHost(entry: string, url: URL): boolean {
-  const [host, port] = [hostOf(url), url.port || (url.protocol === "https:" ? 443 : 80)];
-  const suffix = entry.replace(/^(\*(?=\.))?\.?/, ".");
-  const isNamed = [host, `${host}:${port}`].some((name) => `.${name}`.endsWith(suffix));
+  const address = entry.replace(/^\[(.*)\]$/, "$1");
+  if (isIP(address) !== 0) return isInRange(`${address}-${address}`, url);
+  const host = url.hostname.replace(/\.$/, "");
+  const suffix = entry.replace(/\.$/, "").replace(/^(\*(?=\.))?\.?/, ".");
+  const names = [host, `${host}:${portOf(url)}`, `${hostOf(url)}:${portOf(url)}`];
+  const isNamed = names.some((name) => `.${name}`.endsWith(suffix));
   return entry === "*" || (isNamed && entry !== `*.${host}`) || (entry.includes("-") && isInRange(entry, url));
 }
 
 /** @param entry `ADDRESS/LENGTH` or `FIRST-LAST` */
 function isInRange(entry: string, url: URL): boolean {
-  const [, first = "", separator, rest = ""] = /^(.+)([/-])(.+)$/.exec(entry) ?? [];
+  const [, first = "", separator, rest = ""] = /^(.+)([/-])(.+)$/.exec(entry.replace(/[[\]]/g, "")) ?? [];
   const [list, family] = [new BlockList(), isIPv6(first) ? "ipv6" : "ipv4"] as const;
   try {
     if (separator === "/") list.addSubnet(first, Number(rest), family);
@@ -43,8 +46,4 @@ function isInRange(entry: string, url: URL): boolean {
     return false;
   }
   return list.check(hostOf(url), family);
-}
-
-function hostOf({ hostname }: URL): string {
-  return hostname.replace(/^\[|\]$/g, "");
 }

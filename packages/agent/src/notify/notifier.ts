@@ -108,7 +108,7 @@ export class Notifier implements Service {
   }
 
   async test(): Promise<readonly ReceiverItem[]> {
-    await Promise.all(this.#channels.map((channel) => channel.send(testNotification(this.#sender()))));
+    await Promise.all(this.#channels.map((channel) => channel.test(testNotification(this.#sender()))));
     return this.#channels.map(({ item }) => item);
   }
 

@@ -1,21 +1,28 @@
 import { hash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { redactValues } from "@berth/model";
-import { isHttpUrl, type NotifyConfig, shownUrl, type UrlSetting, webhooksOf } from "@berth/runtime/config/notify";
+import {
+  isHttpUrl,
+  type NotifyConfig,
+  shownUrl,
+  splitUrls,
+  type UrlSetting,
+  webhooksOf,
+} from "@berth/runtime/config/notify";
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { readBytesAsync } from "@berth/runtime/state/read-file";
 import { runTool, ToolError } from "@berth/storage";
 import type { ReceiverItem } from "../status/items/site-items.ts";
-import { DeliveryError, deliver } from "./http-delivery.ts";
+import { type Delivery, DeliveryError, deliver } from "./http-delivery.ts";
 import { mailText } from "./mail.ts";
 import type { Notification } from "./message.ts";
-import { webhookPayloads } from "./webhook-formats.ts";
+import { webhookPayloads, webhookUrl } from "./webhook-formats.ts";
 
 export interface Receiver extends Omit<ReceiverItem, "problem"> {
   /** Equal on all hosts that have the same receiver. */
   readonly id: string;
   /** Settles within the timeout. An error names no secret. */
-  send(message: Notification): Promise<void>;
+  send(message: Notification): Promise<Delivery>;
 }
 
 export function receiversOf(config: NotifyConfig, timeoutMs = 15_000): Receiver[] {
@@ -31,7 +38,7 @@ export function receiversOf(config: NotifyConfig, timeoutMs = 15_000): Receiver[
     add(
       "webhook",
       shownUrl(url),
-      async (message) => deliver(await urlOf(url), timeoutMs, webhookPayloads[format](message)),
+      async (message) => deliver(webhookUrl(await urlOf(url), format), timeoutMs, webhookPayloads[format](message)),
       url,
     );
   if (command !== undefined)
@@ -45,7 +52,12 @@ export function receiversOf(config: NotifyConfig, timeoutMs = 15_000): Receiver[
 }
 
 async function urlOf(setting: UrlSetting): Promise<URL> {
-  if (typeof setting === "string") return new URL(setting);
+  if (typeof setting === "string") {
+    // The first server would get the other URLs, with their tokens.
+    if (splitUrls(setting).length > 1)
+      throw new DeliveryError("the setting has several URLs; write a comma that is part of one as %2C");
+    return new URL(setting);
+  }
   const content = decodeSecret(await readBytesAsync(setting.file, "secret"));
   // Comments may precede the URL. It ends at the next comment or line of prose, and may be wrapped until then.
   const [before = ""] = content
@@ -53,9 +65,9 @@ async function urlOf(setting: UrlSetting): Promise<URL> {
     .trim()
     .split(/#|\n\s*(?:;|\/\/|(?!https?:)\S+[ \t]+[^\s#])/);
   const text = before.trim();
-  if (!isHttpUrl(text)) throw new DeliveryError("the file does not contain an http or https URL");
-  if (/\shttps?:/.test(text))
+  if (splitUrls(text).length > 1)
     throw new DeliveryError("the file must contain only one URL; list a file for each receiver");
+  if (!isHttpUrl(text)) throw new DeliveryError("the file does not contain an http or https URL");
   return new URL(text);
 }
 
@@ -72,9 +84,10 @@ interface RunOptions {
 async function run(
   [program = "", ...args]: readonly string[],
   { secrets = [], ...options }: RunOptions,
-): Promise<void> {
+): Promise<Delivery> {
   try {
     await runTool(isSystemService() ? asOwnService(program, args, options) : [program, ...args], options);
+    return {};
   } catch (error) {
     if (!(error instanceof ToolError)) throw error;
     const summary = error.summary.replace(/^systemd-run/, () => program);

@@ -1,5 +1,5 @@
 import type { WebhookFormat } from "@berth/runtime/config/notify";
-import type { Payload } from "./http-delivery.ts";
+import type { Payload } from "./http-exchange.ts";
 import { encodedWord } from "./mail.ts";
 import type { Notification } from "./message.ts";
 
@@ -39,6 +39,12 @@ export const webhookPayloads: Readonly<Record<WebhookFormat, (message: Notificat
   }),
   gotify: ({ subject, text, level }) => json({ title: subject, message: text, priority: level === "alarm" ? 8 : 4 }),
 };
+
+/** Without `wait=true`, Discord also reports success for a message that it has not saved. */
+export function webhookUrl(url: URL, format: WebhookFormat): URL {
+  if (format !== "discord" || url.searchParams.has("wait")) return url;
+  return Object.assign(new URL(url), { search: `${url.search}${url.search === "" ? "" : "&"}wait=true` });
+}
 
 /** Unlike a TextBlock, a TextRun is not read as Markdown. */
 function adaptiveCard({ subject, text, level }: Notification): string {

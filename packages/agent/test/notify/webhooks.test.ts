@@ -71,6 +71,27 @@ test("a webhook keeps its identity in a list, so that hosts of all releases agre
   ).toEqual([...ids(one), ...ids(other)]);
 });
 
+test.each([
+  ["discord", "", "?wait=true"],
+  ["discord", "?thread_id=1,2", "?thread_id=1,2&wait=true"],
+  ["discord", "?wait=false", "?wait=false"],
+  ["slack", "", ""],
+] as const)("a %s webhook with the query %j is called with %j", async (format, query, sent) => {
+  const paths: unknown[] = [];
+  const url = await serve((request, response) => response.end(String(paths.push(request.url))));
+  await problemOf({ webhook: url + query, webhook_format: format });
+  expect(paths).toEqual([`/T0KEN${sent}`]);
+});
+
+test("nothing is sent to a URL that another one is joined to", async () => {
+  const listener = vi.fn<RequestListener>((_, response) => response.end());
+  const [file, url] = [join(testDirectory(), "url"), await serve(listener)];
+  writeFileSync(file, `${url},gotify=${url}`);
+  expect(await problemOf({ webhook: { file } })).toContain("only one URL");
+  expect(await problemOf({ heartbeat: `${url}, ${url}` })).toContain("several URLs");
+  expect(listener).not.toHaveBeenCalled();
+});
+
 test("a refusal has the server's reason, without the URL's secrets", async () => {
   const webhook = await serve(({ url }, response) => response.writeHead(404).end(`no such\nhook: ${url}`));
   expect(await problemOf({ webhook })).toBe("the server responded with status 404: no such hook: /***");
@@ -156,7 +177,7 @@ test.each([
   ["reset", 200, "", "proxy direct", /^delivered/],
   ["silence", 200, "", "proxy direct", /^delivered/],
   [429, 200, "", "proxy", /429/],
-  [503, 404, "", "proxy direct", /through the proxy: .*503; directly: .*404/],
+  [503, 404, "", "proxy direct", /the proxy in http_proxy, .*503; directly: .*404/],
   [200, 200, "0.0.0.0/8", "direct", /^delivered/],
   [200, 500, "0.0.0.0/8", "direct", /500/],
   [200, "reset", "0.0.0.0/8", "direct proxy", /^delivered/],
@@ -188,6 +209,12 @@ test.each([
   ["ample.org,example.org:80", "example.org", "proxy direct"],
   ["192.0.2.1-192.0.2.9", "192.0.2.5", "direct"],
   ["2001:db8::/32", "[2001:db8::5]", "direct proxy"],
+  ["192.0.2.77/24", "192.0.2.5", "direct proxy"],
+  ["[2001:db8::]/32", "[2001:db8::5]", "direct proxy"],
+  ["2001:DB8:0::5", "[2001:db8::5]", "direct"],
+  ["[2001:db8::5]:443", "[2001:db8::5]", "direct"],
+  ["example.org.", "chat.example.org", "direct"],
+  ["example.org", "chat.example.org.", "direct"],
   ["192.0.2.0/30,192.0.2.0/99", "192.0.2.5", "proxy direct"],
   ["192.0.2.0/24", "example.org", "proxy direct"],
 ])("no_proxy=%s gives %s the routes: %s", (exempt, host, routes) => {
