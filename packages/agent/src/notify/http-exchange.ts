@@ -54,5 +54,7 @@ function withProxyBlamed(error: NodeJS.ErrnoException & { readonly statusCode?: 
 }
 
 export function proxyRefusal(status: number): string {
-  return `refused the request with status ${status}${status === 407 ? "; check the user and password in its URL" : ""}`;
+  // Tinyproxy responds to a wrong password with 401.
+  const advice = [401, 407].includes(status) ? "; check the user and password in its URL" : "";
+  return `refused the request with status ${status}${advice}`;
 }
