@@ -1,4 +1,5 @@
 import { RemoteGuest } from "@berth/agent/jobs/commands/remote-guest";
+import { splitListBefore } from "@berth/model/typed-list";
 import type { Command } from "commander";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
@@ -50,12 +51,14 @@ async function set(guest: string, options: Options, session: Session): Promise<v
       remedy: "Give the whole size, without the plus. `berth describe` lists the guest's disks.",
     });
   };
+  // A size may contain a space. An empty value stays, so that it is refused.
+  const entriesOf = (text: string) => (text.includes("=") ? splitListBefore(text, /\w+=/) : text);
   const readDisk = async (text: string) => {
     const [, target, size = ""] = text.match(/^(?:(\w+)=)?(.*)$/s) ?? [];
     return { target, size_mib: await parseMib("--disk", size, () => diskMib(target)) };
   };
   const memory_mib = options.memory === undefined ? undefined : await parseMemoryMib(options.memory, memoryMib);
-  const disks = options.disk && (await Promise.all(options.disk.map(readDisk)));
+  const disks = options.disk && (await Promise.all(options.disk.flatMap(entriesOf).map(readDisk)));
   if ((cpus ?? memory_mib ?? disks ?? options.pool) === undefined)
     throw new CliError("USAGE", "give --memory, --cpus, --disk or --pool");
   await runJob({ kind: "set", guest, cpus, memory_mib, disks, pool: options.pool }, options, session);

@@ -12,7 +12,7 @@ import {
 } from "@berth/agent/jobs/commands/new-guest-request";
 import { type ImageRequest, inspectImage } from "@berth/storage";
 import { type Command, Option } from "commander";
-import { repeated } from "../core/options.ts";
+import { listed, repeated } from "../core/options.ts";
 import type { Session } from "../core/session.ts";
 import { oneOf } from "./change-options.ts";
 import { type LoginOptions, readLogin } from "./login-options.ts";
@@ -52,9 +52,9 @@ export function addGuestOptions(command: Command): Command {
     .option("--network <name>", "virtual network", "default")
     .addOption(new Option("--bridge <name>", "instead: a bridge of the hosts").conflicts("network"))
     .option("--vlan <id>", "VLAN; needs Open vSwitch, SR-IOV or libvirt 11")
-    .option("--address <ip/prefix>", "static address (default: DHCP); may be repeated", repeated)
-    .option("--gateway <ip>", "default gateway; one each for IPv4 and IPv6", repeated)
-    .option("--dns <ip>", "DNS server; may be repeated", repeated)
+    .option("--address <ip/prefix>", "static address (default: DHCP); may be repeated", listed)
+    .option("--gateway <ip>", "default gateway; one each for IPv4 and IPv6", listed)
+    .option("--dns <ip>", "DNS server; may be repeated", listed)
     .option("--host <class>", "hosts that may run it", newGuestDefaults.hostClass)
     .option("--user <name>", "login, with sudo", newGuestDefaults.user);
 }

@@ -18,7 +18,7 @@ export function readAddresses({ image, address, gateway, dns }: NetworkOptions):
   if ((address ?? gateway ?? dns) === undefined) return undefined;
   if (image === undefined)
     throw usage("--address, --gateway and --dns need --image", "An installer asks for the address itself.");
-  const values = (texts: readonly string[] = []) => [...new Set(texts.flatMap((text) => text.trim().split(/[\s,]+/)))];
+  const values = (texts: readonly string[] = []) => [...new Set(texts)];
   const ip = { addresses: values(address), gateways: values(gateway), dns: values(dns) };
   const problem = addressProblem(ip);
   if (problem === undefined) return ip;
