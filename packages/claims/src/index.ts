@@ -2,6 +2,7 @@
 
 export type * from "./base/dead-man-types.ts";
 export type * from "./base/disk-request.ts";
+export { epochFloor, type FleetAge, isFirstEpoch, numberAfterReset, resetPeriodMs } from "./base/epochs.ts";
 export type * from "./base/events.ts";
 export * from "./base/extender-types.ts";
 export type * from "./base/host.ts";

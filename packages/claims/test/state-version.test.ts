@@ -11,7 +11,7 @@ const version = { epoch: 3, serial: 7, host: "h1.example.org" };
 const unfenced = [{ host: "h2", inc: 4 }];
 const encode = (run: Partial<Run>) => encodeRunId({ run: { name: "h1/5/1", unfenced: [], ...run } });
 
-test("a new state version is above all known ones, even when epochs restart after reset-quorum", () => {
+test("a new state version is above all known ones, even under a claim with a lower epoch", () => {
   const next = nextStateVersion("h2", 1, version, undefined, { epoch: 2, serial: 9, host: "h3" });
   expect(next).toEqual({ epoch: 3, serial: 10, host: "h2" });
   expect([isRecordCurrent(next, version), isRecordCurrent(version, next)]).toEqual([true, false]);

@@ -17,7 +17,7 @@ export const areas: Readonly<Record<string, Area>> = {
     sources: inPackages("claims", "records", "sim"),
     suites: ["integration", "faults", "seeds", "mutation"],
     gate: [
-      "packages/sim/test/seeds/seeds-{commands,crashes,data,jobs,pins,replicas,slow,standbys,stores}.integration.test.ts",
+      "packages/sim/test/seeds/seeds-{commands,crashes,data,jobs,pins,replicas,resets,slow,standbys,stores}.integration.test.ts",
       "packages/sim/test/seeds/{seeds-regressions,shrunk-fleets}.integration.test.ts",
       "packages/sim/test/mutants/mutants.integration.test.ts",
     ],

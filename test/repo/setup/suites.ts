@@ -95,7 +95,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
       "packages/cli/test/library-faults.integration.test.ts",
       "packages/*/test/**/simulation.integration.test.ts",
       "packages/p2p/test/**/{hostile-peers,paths,silent-losses,suspicion}.integration.test.ts",
-      "packages/sim/test/seeds/seeds-{adoption,blocked,crashes,data,former,maintenance,pins,replicas,site,stores}.integration.test.ts",
+      "packages/sim/test/seeds/seeds-{adoption,blocked,crashes,data,former,maintenance,pins,replicas,resets,site,stores}.integration.test.ts",
     ],
     needs: ["libvirt", "fuse"],
   },

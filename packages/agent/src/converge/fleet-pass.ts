@@ -5,7 +5,7 @@
  */
 
 import { join } from "node:path";
-import type { GuestId, GuestView, HostView } from "@berth/claims";
+import { type GuestId, type GuestView, type HostView, isFirstEpoch } from "@berth/claims";
 import type { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import { type EnvironmentPromise, hypervisorOf, isManagedType, type Ownership } from "@berth/model";
 import { defaultPlannerSettings, type PromisePlan, type Step, volumePath } from "@berth/planner";
@@ -119,7 +119,8 @@ export class FleetPass {
 
   #holds(guest: GuestId, epoch: number, validUntilMs: number): Ownership {
     const { startCheck } = this.#deps;
-    const hasRun = (epoch > 1 && !this.#isNew(guest)) || (startCheck.recordOf(guest)?.disks.length ?? 0) > 0;
+    const hasRun =
+      (epoch > 0 && !isFirstEpoch(epoch) && !this.#isNew(guest)) || (startCheck.recordOf(guest)?.disks.length ?? 0) > 0;
     return { kind: "holds", epoch, validUntilMs, mayHaveData: hasRun && startCheck.waiver(guest) === undefined };
   }
 

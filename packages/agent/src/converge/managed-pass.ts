@@ -6,7 +6,7 @@
  * after a short timeout is reported by the next convergence run.
  */
 
-import type { GuestId } from "@berth/claims";
+import { type GuestId, isFirstEpoch } from "@berth/claims";
 import type { HypervisorOpener } from "@berth/drivers/driver-table";
 import { RecentLaunches, tokenDirectoryOf } from "@berth/drivers/ec2/recent-launches";
 import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
@@ -141,7 +141,7 @@ export class ManagedPass {
       const last = this.#epochs.get(name) ?? 0;
       try {
         // Each change of ownership increments the epoch, so these epochs rule out an intervening owner.
-        if (![1, last, last + 1].includes(epoch)) await launches.recordTakeover(name);
+        if (!isFirstEpoch(epoch) && ![last, last + 1].includes(epoch)) await launches.recordTakeover(name);
         this.#epochs.set(name, epoch);
       } catch (error) {
         unrecorded.set(name, error);

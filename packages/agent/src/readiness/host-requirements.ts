@@ -1,5 +1,5 @@
 import type { GuestId } from "@berth/claims";
-import { versionHost } from "@berth/claims";
+import { isFirstEpoch, versionHost } from "@berth/claims";
 import { driverOf } from "@berth/drivers/driver-table";
 import type { HostFit, Requirement } from "@berth/drivers/host-fit";
 import type { GuestPromise } from "@berth/model";
@@ -84,6 +84,7 @@ export class HostRequirements implements RequirementPorts {
     const mounts = host.mounts.map(({ id, point }) => id + point).join();
     const subjects = await mapInSlices(promises, (promise) => {
       const view = ownership.guest(promise.name);
+      const epoch = view?.claim?.epoch ?? 0;
       return this.#subject(fit, host, mounts, {
         promise: originalOf(promise),
         record: startCheck.recordToStart(promise.name),
@@ -91,7 +92,8 @@ export class HostRequirements implements RequirementPorts {
         hasRunHere: startCheck.recordOf(promise.name)?.host === versionHost(this.#deps.home.self),
         isWaived: startCheck.waiver(promise.name) !== undefined,
         mayHaveRun:
-          (view?.claim?.epoch ?? 0) > (view?.owned === true ? 1 : 0) &&
+          epoch > 0 &&
+          !(view?.owned === true && isFirstEpoch(epoch)) &&
           !startCheck.isDeleted(promise.name) &&
           !hasNeverRun(this.#deps.policy.guests.get(promise.name), view, startCheck.recordOf(promise.name)),
         volumePath: volumePath(promise, settings),

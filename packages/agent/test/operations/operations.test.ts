@@ -59,7 +59,7 @@ it.each<[Command, string]>([
   [{ kind: "retry", guest: "web9" }, "knows of no guest"],
   [{ kind: "switching-off" }, "nothing is held"],
 ])("accepts %j by default, as earlier releases do, and refuses it when strict", (command, why) => {
-  expect(checkRequest({ command }, isolated()).steps).toEqual([command]);
+  expect(checkRequest({ command }, isolated()).steps).toMatchObject([command]);
   expect(() => checkRequest({ command, strict: true }, isolated())).toThrow(why);
 });
 

@@ -9,6 +9,7 @@ import type { Message } from "../formats/messages.ts";
 import type { MaintenanceSlot } from "../formats/orders.ts";
 import type { DurableRecord } from "../formats/records.ts";
 import type { DiskRelease, DiskRequest } from "./disk-request.ts";
+import type { FleetAge } from "./epochs.ts";
 import type { ExtenderReport } from "./extender-types.ts";
 import type { JobPauseEvent } from "./job-types.ts";
 import type { ArrivalEvent, DrainTerms } from "./move-state.ts";
@@ -59,8 +60,8 @@ export type OperatorCommand =
       readonly deadHosts: readonly HostId[];
       readonly operator: string;
       readonly reason: string;
-      /** What a host without a vote knows of its fleet's age. @default its configuration is the newest */
-      readonly age?: { readonly memberList: number; readonly wallClockMs: number };
+      /** Bounds the configurations that this host may have missed. @default the fleet is new */
+      readonly age?: FleetAge;
     }
   /** Changes the voter set: seal, copy, activate. `force` does so even if that restarts the guests of a standby. */
   | { readonly kind: "change-voters"; readonly voters: readonly Voter[]; readonly force?: true }

@@ -22,7 +22,10 @@ export interface ClaimValue {
   readonly owner: HostId | null;
   /** Incarnation of the owner that this claim belongs to; 0 when released. */
   readonly inc: number;
-  /** Grows by one with every change of ownership; starts again only with a deleted register (protocol, step 18). */
+  /**
+   * Grows by one with every change of ownership, and skips ahead after a reset (`epochs.ts`). It starts again only with
+   * a deleted register (protocol, step 18).
+   */
   readonly epoch: number;
   /** Only `formats/` reads and writes this string. */
   readonly runId: string;

@@ -7,6 +7,7 @@ import type { GuestId } from "../base/types.ts";
 import type { RegisterValue } from "../formats/registers.ts";
 import { namedRun, type Run } from "../formats/run-id.ts";
 import type { Attempt } from "./attempt.ts";
+import { claimEpoch } from "./claim-epoch.ts";
 import type { Claiming } from "./claiming.ts";
 import type { Proposal } from "./proposal.ts";
 import { stopToWrite } from "./stop-write.ts";
@@ -116,7 +117,7 @@ export function accept(claimant: Claiming, attempt: Attempt, proposal: Proposal,
   // A renamed guest needs the record of its former name, and its own records must outrank it.
   const version = resources.find(({ inheritedVersion }) => inheritedVersion !== undefined)?.inheritedVersion;
   if (leader.intent.kind === "claim" && version !== undefined && !isRecordCurrent(run.version, version)) {
-    const epoch = Math.max(leader.value.epoch, version.epoch + 1);
+    const epoch = Math.max(leader.value.epoch, claimEpoch(claimant.deps, version.epoch));
     leader.value = { ...leader.value, epoch, run: { ...run, version } };
   }
   write(claimant, attempt, group);

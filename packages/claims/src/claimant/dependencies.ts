@@ -14,6 +14,14 @@ import type { Pins } from "./pins.ts";
 import type { Intent } from "./proposal.ts";
 import type { ResourceId } from "./resource-claims.ts";
 
+/** What a host knows of a guest's claims from other sources than its register. */
+export interface EarlierClaims {
+  /** The highest epoch that they may have had; 0 without any sign of a claim. */
+  readonly epoch: number;
+  /** The lowest possible version of a record of the latest run that its owner has reported. */
+  readonly lastRun?: StateVersion | undefined;
+}
+
 export interface ClaimantDependencies {
   readonly rules: Rules;
   readonly outbox: Outbox;
@@ -32,6 +40,7 @@ export interface ClaimantDependencies {
   readonly resourcesOf: (guest: GuestId, intent: Intent) => readonly ResourceId[];
   /** Whether this host may lack that version of the state record of a guest that has claimed a shared pool. */
   readonly lacksPoolRecord: (guest: GuestId, version: StateVersion | undefined) => boolean;
+  readonly earlierClaims: (guest: GuestId) => EarlierClaims;
   /** The incarnation in the host's advert; 0 without one. */
   readonly advertisedInc: (host: HostId) => number;
   /** Whether former owners must be cut off from the guest's disks before this host starts it. */

@@ -8,6 +8,7 @@ import { decodeRegister, emptyRegister } from "../formats/registers.ts";
 import { noRun, type Run } from "../formats/run-id.ts";
 import { accept, fenceFirst, isMinorityValue, tooManyUnfenced } from "./accept-phase.ts";
 import { type Attempt, attemptKey } from "./attempt.ts";
+import { claimEpoch } from "./claim-epoch.ts";
 import type { Claiming } from "./claiming.ts";
 import { decideAfterRead, decideResourceClaim } from "./on-resource.ts";
 import type { Intent, Proposal } from "./proposal.ts";
@@ -97,7 +98,7 @@ function decideClaim(
   claimant: Claiming,
   attempt: Attempt,
   proposal: Proposal,
-  { evenIfReserved, ticket, needsTicket, heldRecord, knowsNoOwner, epochFloor = 0 }: Extract<Intent, { kind: "claim" }>,
+  { evenIfReserved, ticket, needsTicket, heldRecord, knowsNoOwner }: Extract<Intent, { kind: "claim" }>,
   now: Now,
 ): void {
   const { rules, self, holder, pins } = claimant.deps;
@@ -135,16 +136,21 @@ function decideClaim(
     claimant.fail(attempt, proposal, tooManyUnfenced, now);
     return;
   }
+  const earlier = claimant.deps.earlierClaims(proposal.guest);
+  const found = current ?? emptyRegister;
+  // Some guests have no records, such as those in a cloud.
+  const isRecorded = (heldRecord ?? found.run.version) !== undefined;
+  const isRunLost = isRecorded && (earlier.lastRun?.epoch ?? 0) > found.epoch;
+  const version = rules.requiresLostRun(isRunLost) ? earlier.lastRun : rules.inheritedVersion(found.run.version);
+  const highest = rules.epochToExceed(Math.max(found.epoch, earlier.epoch), [heldRecord, found.run.version, version]);
   proposal.value = {
     owner: self,
     inc: holder.identity.inc,
-    epoch: rules.nextEpoch(
-      rules.epochToExceed(Math.max(current?.epoch ?? 0, epochFloor), [heldRecord, current?.run.version]),
-    ),
+    epoch: claimEpoch(claimant.deps, highest),
     run: {
       name: isTicketConfirmed ? ticket : claimant.newRunName(),
       unfenced,
-      version: rules.inheritedVersion(current?.run.version),
+      version,
       pin: pins.isOwn(current) ? pins.own : undefined,
     },
   };
@@ -162,7 +168,7 @@ function decideClaim(
  * defer to each other forever.
  */
 function decideRefresh(claimant: Claiming, attempt: Attempt, proposal: Proposal, run: Run | undefined, now: Now): void {
-  const { self, holder, rules, pins } = claimant.deps;
+  const { self, holder, pins } = claimant.deps;
   const current = proposal.best?.value;
   // The pin has kept all other machines away, so the same run continues under this incarnation.
   if (
@@ -171,7 +177,7 @@ function decideRefresh(claimant: Claiming, attempt: Attempt, proposal: Proposal,
     pins.isOwn(current) &&
     current.inc < holder.identity.inc
   ) {
-    proposal.value = { ...current, inc: holder.identity.inc, epoch: rules.nextEpoch(current.epoch), run };
+    proposal.value = { ...current, inc: holder.identity.inc, epoch: claimEpoch(claimant.deps, current.epoch), run };
     fenceFirst(claimant, attempt, proposal, self, current, now);
     return;
   }

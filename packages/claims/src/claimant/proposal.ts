@@ -23,8 +23,6 @@ export type Intent =
       readonly needsTicket?: boolean;
       /** The state record that this host would start the guest from. @default any record will do */
       readonly heldRecord?: StateVersion | undefined;
-      /** The claim's epoch must exceed this one. */
-      readonly epochFloor?: number | undefined;
     }
   /**
    * Rewrites this host's claim, to repair lagging voters and to detect a lost claim. Ends when every voter has it, or

@@ -17,6 +17,7 @@ import { Gossip } from "../gossip/gossip.ts";
 import { StartupBarrier } from "../gossip/startup-barrier.ts";
 import { ClaimPace } from "../guests/claiming/claim-pace.ts";
 import { DomainReports } from "../guests/claiming/domain-reports.ts";
+import { earlierClaims } from "../guests/claiming/earlier-claims.ts";
 import { notePinnedHolder } from "../guests/claiming/pinned-elsewhere.ts";
 import { lacksPoolRecord } from "../guests/claiming/shared-pools.ts";
 import type { LocalState } from "../guests/context.ts";
@@ -91,6 +92,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     self: host,
     resourcesOf,
     lacksPoolRecord: (guest, version) => lacksPoolRecord(guests.context, guest, version),
+    earlierClaims: (guest) => earlierClaims(guests.context, guest),
     advertisedInc: (other): number => gossip.store.hosts.get(other)?.inc ?? 0,
     fencesDisks: (guest) => guests.fencesDisks(guest),
   });

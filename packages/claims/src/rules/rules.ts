@@ -8,6 +8,7 @@
 
 import { ballotFloor, compareBallots } from "../base/ballot.ts";
 import type { DeadManObservation, FrozenState } from "../base/dead-man-types.ts";
+import { epochFloor, isFirstEpoch } from "../base/epochs.ts";
 import type { ActionOutcome } from "../base/events.ts";
 import type { DrainLimit } from "../base/move-state.ts";
 import { claimLeaseMs, grantMs } from "../base/profile.ts";
@@ -146,6 +147,8 @@ export const productionRules = Object.freeze({
    * resetting voter never received.
    */
   fencesAtReset: (_isDead: boolean): boolean => true,
+  /** A voter of an earlier configuration may have missed a reset, and with it a million incarnations of each host. */
+  boundsIncarnations: (isCurrentVoter: boolean): boolean => isCurrentVoter,
 
   // Holder: protocol, steps 3 and 9.
 
@@ -185,6 +188,8 @@ export const productionRules = Object.freeze({
   remembersUnfenced: (): boolean => true,
   /** The epoch grows with every change of ownership and never decreases. */
   nextEpoch: (current: number): number => current + 1,
+  /** After a reset, claims outrank those of all earlier configurations, even ones that no survivor has seen. */
+  epochFloor,
 
   // A guest starts from the state it last wrote: protocol, step 16.
 
@@ -196,6 +201,8 @@ export const productionRules = Object.freeze({
    */
   epochToExceed: (current: number, records: readonly (StateVersion | undefined)[]): number =>
     Math.max(current, ...records.map((version) => version?.epoch ?? 0)),
+  /** A guest that was reported as running under a claim that a reset has lost needs a record of that run. */
+  requiresLostRun: (isLost: boolean): boolean => isLost,
   /** A release writes the owner's newest version, which may not have reached the register yet. */
   releasedVersion: (own: StateVersion | undefined, found: StateVersion | undefined): StateVersion | undefined =>
     own ?? found,
@@ -292,7 +299,7 @@ export const productionRules = Object.freeze({
    * A copy that was found paused is kept only under the first claim. Under a later one, another host may have run the
    * guest and written to its disks since.
    */
-  keepsFoundCopy: (epoch: number): boolean => epoch <= 1,
+  keepsFoundCopy: isFirstEpoch,
   /** A release is sent only when the guest's process is confirmed gone. */
   confirmedGone: (state: "running" | "paused" | "off"): boolean => state === "off",
 

@@ -9,6 +9,7 @@
  */
 
 import { ballotAbove } from "../base/ballot.ts";
+import { numberAfterReset } from "../base/epochs.ts";
 import type { OperatorCommand } from "../base/events.ts";
 import { isVoterCountAllowed } from "../base/quorum.ts";
 import type { Now } from "../base/time.ts";
@@ -21,9 +22,6 @@ import { type Change, newChange } from "./phases.ts";
 
 /** Upper bound on how many incarnations the lost majority may have granted without this voter's knowledge. */
 const unseenIncarnations = 1_000_000;
-const startOf2025Ms = 1_735_689_600_000;
-/** Keeps ballots and fences, which grow with the configuration's number, exact whatever the clock says. */
-const lostConfigurationsMax = 1_000_000;
 
 export type AmendRegisters = (stored: ReadonlyMap<GuestId, Register>) => Map<GuestId, Register>;
 
@@ -44,7 +42,7 @@ export function changeFromReset(
   const { deadHosts, operator, reason, age } = command;
   const source = activatedVoterState(deps);
   const next: Configuration = {
-    number: Math.max(config.number, source === undefined && age !== undefined ? lostConfigurations(age) : 0) + 1,
+    number: numberAfterReset(config.number, age),
     voters: command.voters,
     profile: config.profile,
     quarantineMs: deps.rules.quarantineMs(config),
@@ -58,25 +56,16 @@ export function changeFromReset(
     ballotAbove(0, self, life),
     `${self}/${life}/reset/${next.number}`,
   );
+  const members = [self, ...deps.members(), ...config.voters.map(({ host }) => host)];
   change.pages = allPages({
     hosts:
-      source === undefined
-        ? fenceBlank(next, [self, ...deps.members(), ...config.voters.map(({ host }) => host), ...deadHosts])
-        : fenceAll(deps.rules, source.hosts, deadHosts),
+      source !== undefined && deps.rules.boundsIncarnations(source.activeCfg === config.number)
+        ? fenceAll(deps.rules, source.hosts, members, deadHosts)
+        : fenceBlank(next, [...members, ...deadHosts, ...(source?.hosts.keys() ?? [])]),
     registers: amend(source?.registers ?? new Map()),
   });
   outbox.log({ level: "alarm", code: "QUORUM_RESET", text: `${operator}: ${reason}; dead: ${deadHosts.join(", ")}` });
   return change;
-}
-
-/**
- * Returns an upper bound on the configuration numbers of a lost fleet. A restored host knows only the configuration at
- * which it joined, and that of a later member would otherwise replace the new one. The bound allows a hundred changes
- * for each member list, and one for each hour, which orders two rebuilds from the same backup.
- */
-function lostConfigurations(age: { readonly memberList: number; readonly wallClockMs: number }): number {
-  const hours = Math.max(0, Math.floor((age.wallClockMs - startOf2025Ms) / 3_600_000));
-  return Math.min(100 * age.memberList + hours, lostConfigurationsMax);
 }
 
 /** Returns the state of this host's voter, if it was ever active. */
@@ -113,7 +102,7 @@ function whyNotHere(
 /**
  * Returns a fence above every incarnation of any host that can join this configuration. Such a host knew only older
  * configurations, and its incarnation grows by one at a time, by {@link unseenIncarnations} at a reset, or up to the
- * fence of an older configuration that was created without registers.
+ * fence of an older configuration that was created by this function.
  */
 function blankFence({ number }: Configuration): number {
   return number * 1_000 * unseenIncarnations;
@@ -127,10 +116,11 @@ function fenceBlank(next: Configuration, hosts: readonly HostId[]): Map<HostId, 
 function fenceAll(
   rules: Rules,
   hosts: ReadonlyMap<HostId, KnownHost>,
+  members: readonly HostId[],
   dead: readonly HostId[],
 ): Map<HostId, KnownHost> {
   const fenced = new Map<HostId, KnownHost>();
-  for (const host of new Set([...hosts.keys(), ...dead])) {
+  for (const host of new Set([...hosts.keys(), ...members, ...dead])) {
     const known = hosts.get(host);
     if (known !== undefined && !rules.fencesAtReset(dead.includes(host))) {
       fenced.set(host, known);

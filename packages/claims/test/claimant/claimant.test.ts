@@ -36,6 +36,7 @@ function newClaimant() {
     self: "h1",
     lacksPoolRecord: () => false,
     resourcesOf: () => [],
+    earlierClaims: () => ({ epoch: 0 }),
     advertisedInc: () => 0,
     fencesDisks: () => false,
   });

@@ -272,7 +272,7 @@ test("registers restored by a quorum reset on a former voter are deleted again",
   const reset = { voters: configuration(["h2"]).voters, deadHosts: ["h1"], operator: "ops", reason: "fire" };
   fleet.deliver("h2", { kind: "operator", command: { kind: "reset-quorum", ...reset } });
   fleet.advance(ampleMs);
-  expect(fleet.view("h2")).toMatchObject({ config: { number: 3 }, voter: { active: true } });
+  expect(fleet.view("h2")).toMatchObject({ config: { number: 1_001 }, voter: { active: true } });
   expect(registers(fleet, "h2")).toContain("g");
   fleet.powerOn("h1");
   reportRemains(fleet);

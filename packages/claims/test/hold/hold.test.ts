@@ -78,7 +78,7 @@ test("the quorum is not reset while a survivor may have a long lease", () => {
   fleet.advance(1_000);
   expect(reset(["h3"])).toBe(1);
   fleet.powerOff("h2");
-  expect(reset(["h2", "h3"])).toBe(2);
+  expect(reset(["h2", "h3"])).toBe(1_001);
   fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
 });
 

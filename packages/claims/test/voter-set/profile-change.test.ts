@@ -148,7 +148,7 @@ test("a quorum reset keeps the quarantine for the longer profile", () => {
     reason: "fire",
   };
   fleet.deliver("h2", { kind: "operator", command: { kind: "reset-quorum", ...reset } });
-  fleet.advanceUntil(() => fleet.view("h2")?.config.number === 3, 500);
+  fleet.advanceUntil(() => fleet.view("h2")?.config.reset !== undefined, 500);
   expect(quarantineMs(fleet)).toBeGreaterThan(grantMs(wan) - 50);
 });
 

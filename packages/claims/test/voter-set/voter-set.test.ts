@@ -126,10 +126,10 @@ test.each([
     fleet.startAgent(host);
   }
   fleet.drop = () => false;
-  expect(fleet.view("h5")).toMatchObject({ config: { number: 2 }, voter: { active: false } });
+  expect(fleet.view("h5")).toMatchObject({ config: { number: 1_001 }, voter: { active: false } });
   const [owner] = fleet.running("g");
   fleet.advance(60_000, () => expect(fleet.running("g")).toEqual([owner]));
-  expect(fleet.view("h5")).toMatchObject({ config: { number: 3 }, voter: { active: true } });
+  expect(fleet.view("h5")).toMatchObject({ config: { number: 1_002 }, voter: { active: true } });
   expect(fleet.machine("h5").store.get("voter-register/g")).toMatchObject({ value: { value: { owner } } });
   expect(fleet.machine("h5").store.get("voter-host/h2")).toMatchObject({ value: { fenced: 1_000_001 } });
   fleet.powerOff(owner === "h1" ? "h4" : "h1");
@@ -283,7 +283,7 @@ test("reset-quorum creates a new set from the last remaining voter, and fences e
   fleet.deliver("h1", { kind: "operator", command });
   fleet.advanceUntil(() => fleet.running("g").length === 1, 30_000);
   const config: Configuration | undefined = fleet.view("h4")?.config;
-  expect(config).toMatchObject({ number: 2, reset: { operator: "ada", reason: "flood" } });
+  expect(config).toMatchObject({ number: 1_001, reset: { operator: "ada", reason: "flood" } });
   expect(fleet.view("h4")?.inc).toBeGreaterThan(1_000_000);
   expect(fleet.machine("h1").notes.some((n) => n.code === "QUORUM_RESET")).toBe(true);
 });

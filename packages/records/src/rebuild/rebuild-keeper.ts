@@ -101,11 +101,13 @@ export class RebuildKeeper {
   /**
    * Returns the rebuild that a reset of the quorum on this host begins, if any. A surviving host without a vote has
    * followed the fleet's records and stops, so its reset is an ordinary one.
+   * @param configuration the number of the configuration that the reset replaces
    */
-  beginsAtReset(hasRegisters: boolean): Rebuild | undefined {
+  beginsAtReset(hasRegisters: boolean, configuration: number, memberList: number): Rebuild | undefined {
     if (hasRegisters || (this.#backup === undefined && this.#ports.ownGuests().records.length > 0)) return undefined;
     const epochs = this.#backup?.records.map(({ record }) => record.epoch) ?? [];
-    return newRebuild(this.#ports.wallClockMs(), [this.#rebuild?.epoch ?? 0, ...epochs]);
+    const age = { memberList, wallClockMs: this.#ports.wallClockMs() };
+    return newRebuild(configuration, age, [this.#rebuild?.epoch ?? 0, ...epochs]);
   }
 
   learn(received: Rebuild): void {

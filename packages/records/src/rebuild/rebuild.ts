@@ -3,7 +3,7 @@
  * is new, or which of its records is the last. This is what the members know instead, merged from their backups and
  * surviving disks. It is stored and sent, so its field names are fixed.
  */
-import type { GuestId, HostId } from "@berth/claims";
+import { epochFloor, type FleetAge, type GuestId, type HostId, numberAfterReset, resetPeriodMs } from "@berth/claims";
 
 export interface Rebuild {
   /** Above every epoch of the lost fleet. Later claims exceed it, so no earlier record can outrank their records. */
@@ -47,9 +47,17 @@ export interface SavedStop {
 /** Upper bound on the claims of one guest between its backup and the loss of the fleet. */
 const unseenEpochs = 100_000;
 
-/** The time in seconds orders two rebuilds from the same backup. The known epochs cover a clock that is behind. */
-export function newRebuild(wallClockMs: number, knownEpochs: readonly number[]): Rebuild {
-  const epoch = knownEpochs.reduce((max, each) => Math.max(max, each + unseenEpochs), Math.floor(wallClockMs / 1_000));
+/** Separates the epochs of two rebuilds whose configurations have the same number. */
+const epochsPerSecond = 100;
+
+/**
+ * The epoch is at least the floor of the configuration that the reset creates. The time orders two rebuilds from the
+ * same backup, and the known epochs cover a clock that is behind.
+ */
+export function newRebuild(configuration: number, age: FleetAge, knownEpochs: readonly number[]): Rebuild {
+  const floor = epochFloor({ number: numberAfterReset(configuration, age) });
+  const byClock = floor + epochsPerSecond * Math.floor((age.wallClockMs % resetPeriodMs) / 1_000);
+  const epoch = knownEpochs.reduce((max, each) => Math.max(max, each + unseenEpochs), byClock);
   return { epoch, reported: [], isComplete: false, hasStops: false, guests: [] };
 }
 

@@ -1,3 +1,4 @@
+import { epochFloor, numberAfterReset } from "@berth/claims";
 import { describe, expect, it } from "vitest";
 import { sourceAt } from "../../src/disks.ts";
 import { newRebuild, type Rebuild } from "../../src/rebuild/rebuild.ts";
@@ -9,6 +10,8 @@ import { backupOf, connect, nowMs, olderBackup, onShare, rebuiltFleet, rebuiltHo
 
 const withTpm = onShare({ firmware: [tpm({ ids: ["content 1"], files: { permall: "keys" } })] });
 const stop = { guest: "db1", serial: 10, by: "ann" };
+
+const epochAt = (wallClockMs: number) => newRebuild(1, { memberList: 1, wallClockMs }, []).epoch;
 
 describe("a guest with a restored record", () => {
   it("starts on its shared disk, with its saved TPM", () => {
@@ -99,8 +102,17 @@ describe("of several records", () => {
   });
 
   it("those of the rebuilt fleet outrank all saved ones, even if the clock is behind", () => {
-    expect(rebuiltFleet(olderBackup).h2.keeper.epochFloor("db1", "gossip")).toBe(nowMs / 1_000);
-    expect(newRebuild(0, [nowMs]).epoch).toBeGreaterThan(nowMs);
+    expect(rebuiltFleet(olderBackup).h2.keeper.epochFloor("db1", "gossip")).toBe(epochAt(nowMs));
+    expect(newRebuild(1, { memberList: 1, wallClockMs: 0 }, [nowMs]).epoch).toBeGreaterThan(nowMs);
+  });
+
+  it("those of a fleet that was reset before its loss stay below the rebuild's epoch, although no backup has them", () => {
+    const number = numberAfterReset(1, { memberList: 1, wallClockMs: nowMs - 3_600_000 });
+    expect(epochAt(nowMs)).toBeGreaterThan(epochFloor({ number }) + 500_000);
+  });
+
+  it.each([1_000, 899_000, 900_000, 86_400_000])("a rebuild outranks one from the same backup %i ms before", (ms) => {
+    expect(epochAt(nowMs + ms)).toBeGreaterThan(epochAt(nowMs));
   });
 });
 
@@ -126,7 +138,7 @@ describe("a guest without a record", () => {
 
   it("no longer waits once the rebuilt fleet has recorded it", () => {
     const { h1 } = rebuiltFleet(olderBackup);
-    run(h1.records.offer(onShare({ epoch: nowMs / 1_000 + 1 })));
+    run(h1.records.offer(onShare({ epoch: epochAt(nowMs) + 1 })));
     expect(h1.status()).toBeUndefined();
   });
 
@@ -207,6 +219,6 @@ describe("a host that is restored into a living fleet", () => {
 });
 
 it("takes no reset for a rebuild if the host has kept its registers or its records", () => {
-  expect(rebuiltHost("h1", olderBackup).keeper.beginsAtReset(true)).toBeUndefined();
-  expect(rebuiltHost("h1", undefined, onShare()).keeper.beginsAtReset(false)).toBeUndefined();
+  expect(rebuiltHost("h1", olderBackup).keeper.beginsAtReset(true, 1, 1)).toBeUndefined();
+  expect(rebuiltHost("h1", undefined, onShare()).keeper.beginsAtReset(false, 1, 1)).toBeUndefined();
 });

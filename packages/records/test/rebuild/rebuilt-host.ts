@@ -123,7 +123,7 @@ export function rebuiltHost(self: string, backup?: SavedGuests, surviving?: Stor
   });
   return {
     ...{ world, seen, records, keeper, check },
-    reset: () => keeper.learn(keeper.beginsAtReset(false) as Rebuild),
+    reset: () => keeper.learn(keeper.beginsAtReset(false, 1, 1) as Rebuild),
     /** Returns the disk on which the guest starts. */
     start(guest = "db1") {
       time.finish(sequence.prepare(guest, undefined, nothing));

@@ -22,11 +22,13 @@ export interface RareWindow {
   readonly fromMs: number;
   readonly forMs: number;
   readonly always: boolean;
+  /** @default a random one */
+  readonly kind?: RareFault;
 }
 
 export function withRareFault(spec: FleetSpec, window: RareWindow): FleetSpec {
   const random = Prng.stream(spec.seed, "rare");
-  const kind = window.always ? random.pick(shares)[0] : randomKind(random);
+  const kind = window.kind ?? (window.always ? random.pick(shares)[0] : randomKind(random));
   switch (kind) {
     case "clone":
       return withClone(spec, window, random);

@@ -1,7 +1,7 @@
 import { generateFleet } from "../seeds/generate-fleet.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
 import { directedFleet, withVariedTimings } from "./directed-fleet.ts";
-import { type Mutant, withRules } from "./mutant.ts";
+import { type Mutant, scenarioMutant, withRules } from "./mutant.ts";
 
 /**
  * The voters change just after a single voter has fenced a host.
@@ -207,5 +207,23 @@ export const voterSetMutants: readonly Mutant[] = [
       directed: withVariedTimings(resetByLaggard),
     },
     { ballotFloor: () => 0 },
+  ),
+  scenarioMutant(
+    "reset-keeps-epochs",
+    "a claim that a reset has lost outranks the claims and records that follow the reset",
+    { epochFloor: () => 0 },
+    "reset-and-a-lost-owner-returns",
+  ),
+  scenarioMutant(
+    "reset-forgets-known-run",
+    "after a reset, a guest starts from an older record than that of a run which its new owner has heard of",
+    { requiresLostRun: () => false },
+    "reset-loses-a-known-run",
+  ),
+  scenarioMutant(
+    "second-reset-fences-too-low",
+    "a reset on a voter of an earlier configuration spares the incarnations that a reset since has begun",
+    { boundsIncarnations: () => true },
+    "reset-twice",
   ),
 ];

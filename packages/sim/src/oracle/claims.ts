@@ -33,8 +33,8 @@ export interface ChosenClaim {
   readonly ballot: Ballot;
   readonly value: ClaimValue;
   /**
-   * Incremented by every `reset-quorum`. The lost majority's state is gone, so ballots and epochs are compared only
-   * within one era. Executions are checked across eras as usual.
+   * Incremented by every `reset-quorum`. The lost majority's state is gone, so ballots and releases are compared
+   * only within one era. New claims and executions are checked across eras.
    */
   readonly era: number;
 }
@@ -207,9 +207,19 @@ export class ClaimOracle {
       return;
     }
     if (before !== undefined) this.#checkOrder(guest, before, entry);
+    this.#checkAcrossResets(guest, entry);
     const now = { ballot: entry.ballot, value, era };
     this.#latest.set(guest, now);
     this.#listener.chosen(guest, now, before);
+  }
+
+  /** A claim that is first proposed after a reset must outrank all values that were chosen before it. */
+  #checkAcrossResets(guest: GuestId, { value, era }: ChosenClaim): void {
+    const earlier = [...(this.#accepted.get(guest)?.values() ?? [])].filter((each) => each.era < era);
+    if (value.owner === null || guest.includes("/") || earlier.some((each) => sameValue(each.value, value))) return;
+    const rival = earlier.find((each) => each.chosen && each.value.epoch >= value.epoch);
+    if (rival !== undefined)
+      this.#report("EPOCH_FELL", `after a reset, ${guest} has ${text(value)}; before it had ${text(rival.value)}`);
   }
 
   #checkOrder(guest: GuestId, older: ChosenClaim, newer: ChosenClaim): void {

@@ -16,6 +16,7 @@ import { withProfileChanges } from "../faults/profile-changes.ts";
 import { withRareFault } from "../faults/rare.ts";
 import { withOfflineChanges, withRecordFaults } from "../faults/records.ts";
 import { withReplicas } from "../faults/replicas.ts";
+import { withEventsAfterReset } from "../faults/resets.ts";
 import { withReusedNames } from "../faults/reused-names.ts";
 import { withSiteShutdown } from "../faults/site.ts";
 import { withSlowVoters } from "../faults/slow-voters.ts";
@@ -81,7 +82,11 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   if (options.kinds !== undefined || options.extra !== undefined) return options.storage === true ? stored(spec) : spec;
   const pinned = options.pins === true ? withContestedPin(withPinnedGuests(spec), window) : spec;
   const rare = withModeChange(
-    withRareFault(withStalls(pinned, window), { ...window, always: options.rare === true }),
+    withRareFault(withStalls(pinned, window), {
+      ...window,
+      always: options.rare === true,
+      ...(options.resets === true && { kind: "reset-quorum" }),
+    }),
     times,
   );
   const plain = stored(options.people === true ? withManualActions(rare, window) : rare);
@@ -105,7 +110,8 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const fleet = { ...working, faults: withoutCollisions(working.faults) };
   const whole = options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
   const sited = options.site === true ? withSiteShutdown(whole, window) : whole;
-  return options.slow === true ? withSlowVoters(sited) : sited;
+  const slowed = options.slow === true ? withSlowVoters(sited) : sited;
+  return options.resets === true ? withEventsAfterReset(slowed) : slowed;
 }
 
 function randomOptions(seed: number): GeneratorOptions {

@@ -24,6 +24,7 @@ const additions = {
   mixed: "each seed's own choice of the options above",
   names: "a deleted guest whose name is used again, and a host that is reinstalled with a new key",
   slow: "voters that stay slow while the last host fails",
+  resets: "a quorum reset wherever one is possible, and then a second one or the return of a lost voter",
   site: "a shutdown of the whole site, and hosts that compete for the maintenance slot",
 };
 

@@ -164,6 +164,7 @@ test.each([
   [78916635, "the oracle expected a host without free memory to replace a suspended manual copy"],
   [78917460, "the oracle expected a job to resume the copy of a silent host in gossip mode"],
   [78918692, "the oracle expected jobs to end although a damaged file and a lost host had left no majority"],
+  [738819508, "after a quorum reset, a lost claim outranked the new owner's, which then recorded nothing"],
 ])("the guarantees hold for mixed seed %i with standbys, memory and jobs (regression: %s)", (seed) => {
   expectNoViolation(seed, { mixed: true });
 });

@@ -43,9 +43,10 @@ export const resetQuorum = operation({
         `${other} has already begun to reset the quorum; a second reset would split the fleet`,
         `Wait for it, or repeat the command on ${other}.`,
       );
-    const step = { kind, voters: voters ?? [bootstrapVoter(deadHosts, snapshot)], deadHosts, operator, reason };
     const age = { memberList: snapshot.members.number, wallClockMs: snapshot.wallClockMs };
-    return { steps: [snapshot.claims.voter?.active === false ? { ...step, age } : step] };
+    return {
+      steps: [{ kind, voters: voters ?? [bootstrapVoter(deadHosts, snapshot)], deadHosts, operator, reason, age }],
+    };
   },
 });
 

@@ -1,4 +1,5 @@
 /** Tells planned work from faults, and names a timeline after what caused it. */
+import { isFirstEpoch } from "@berth/claims";
 import { legacyClaimEpoch, legacyJobCommand } from "../../core/legacy-text.ts";
 import { listed, verb } from "../findings/finding.ts";
 import type { IncidentItem } from "../items/site-items.ts";
@@ -32,7 +33,8 @@ export function interpreted(entries: readonly TimelineEntry[]): readonly Timelin
     const { code, level, guest, host, ms, text = "", epoch } = entry;
     const follows = (other: string, withinMs: number) =>
       index.get(`${other} ${guest ?? host}`)?.some((each) => each.ms > ms - sameStepMs && each.ms < ms + withinMs);
-    if (code === "CLAIMED" && (epoch ?? legacyClaimEpoch(text)) === 1) return { ...entry, code: "first-claim" };
+    if (code === "CLAIMED" && isFirstEpoch(epoch ?? legacyClaimEpoch(text) ?? 0))
+      return { ...entry, code: "first-claim" };
     if (code === "CLAIMED" && follows("MOVED", sameStepMs)) return { ...entry, code: "MOVED" };
     if (code !== "PEER_DOWN") return entry;
     const isRestart =

@@ -120,8 +120,9 @@ export class RebuildService implements Service {
    * is deferred, because the protocol is still handling the command.
    */
   onQuorumReset(): void {
-    const { config, ownership } = this.#deps;
-    const rebuild = this.keeper.beginsAtReset(ownership.standing().voter?.active === true);
+    const { config, ownership, membership } = this.#deps;
+    const { voter, config: known } = ownership.standing();
+    const rebuild = this.keeper.beginsAtReset(voter?.active === true, known.number, membership.members.number);
     if (rebuild === undefined) return;
     writeRebuild(config.stateDir, rebuild);
     queueMicrotask(() => this.#orWarn(() => this.keeper.learn(rebuild)));

@@ -150,7 +150,6 @@ function claim(context: ControllerContext, g: GuestState, now: Now): boolean {
       leavesMissing: !skipsOwnerWait(context, g),
       knowsNoOwner: g.known === undefined && !g.claimRequested,
       heldRecord,
-      epochFloor: g.promise?.epochFloor,
     },
     // Naming the owner sends FENCE together with PREPARE, before the register shows which record is required.
     heldRecord === undefined ? ownerOf(g) : undefined,

@@ -73,11 +73,7 @@ export function adopt(
     if (mayAdopt(context, now) && (ours || context.holder.isSteady(now))) {
       if (!ours && !takeSlot(context, g, now)) return true;
       if (!ours && context.rules.protectsFromProposal()) setClaim(context, g, { is: "adopting", untilMs, ours: true });
-      context.claimant.propose(
-        g.guest,
-        { kind: "claim", evenIfReserved: true, epochFloor: g.promise?.epochFloor },
-        ownerOf(g),
-      );
+      context.claimant.propose(g.guest, { kind: "claim", evenIfReserved: true }, ownerOf(g));
     }
     delayProposal(g, now.bootMs + retryMs);
   }

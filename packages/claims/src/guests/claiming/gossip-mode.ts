@@ -7,6 +7,7 @@
 
 import type { Now } from "../../base/time.ts";
 import type { HostId, PromisedGuest } from "../../base/types.ts";
+import { claimEpoch } from "../../claimant/claim-epoch.ts";
 import type { GuestAdvert } from "../../formats/messages.ts";
 import { guestKey } from "../../formats/messages.ts";
 import type { OwnedClaim } from "../../formats/registers.ts";
@@ -223,7 +224,7 @@ function claim(context: ControllerContext, g: GuestState, now: Now): void {
   for (const advert of context.gossip.store.guest(g.guest).values()) epoch = Math.max(epoch, advert.epoch);
   const value: OwnedClaim = {
     inc,
-    epoch: context.rules.nextEpoch(epoch),
+    epoch: claimEpoch(context, epoch),
     run: namedRun(context.claimant.newRunName()),
     by: "gossip",
     ...(registered !== undefined && { registered }),

@@ -49,11 +49,7 @@ function claimOrRead(context: ControllerContext, g: GuestState, promise: Promise
     // longer holds.
     const isLeft = g.known?.owner === context.self && mayAdopt(context, now);
     if ((isLeft || mayClaim(context, g, promise, now)) && !runsElsewhere(context, g, now))
-      context.claimant.propose(
-        g.guest,
-        { kind: "claim", evenIfReserved, epochFloor: g.promise?.epochFloor },
-        ownerOf(g),
-      );
+      context.claimant.propose(g.guest, { kind: "claim", evenIfReserved }, ownerOf(g));
     else if (context.holder.isLeased(now)) context.claimant.propose(g.guest, { kind: "refresh" });
     else allowProposal(g);
   }
