@@ -2,14 +2,8 @@ import { shellWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import { consoleCalls } from "../guests/console/console-calls.ts";
 import { ownerOf, requireGuest } from "../operations/guest-checks.ts";
-import { type Route, route } from "./route.ts";
+import { JsonText, type Route, type RouteContext, route } from "./route.ts";
 import type { RunningAgent } from "./running-agent.ts";
-
-const summaries = {
-  read: "waits up to 2 s for base64 `data`, or the `end`",
-  write: "up to 3 KiB in base64; repeat unless `accepted`",
-  close: "detaches",
-} as const;
 
 export const consoleRoutes: readonly Route[] = [
   route({
@@ -18,20 +12,32 @@ export const consoleRoutes: readonly Route[] = [
     permission: "admin",
     summary: "attaches; returns `host` and `session`",
     schema: consoleCalls.open[0],
+    responses: { 200: "ConsoleSession" },
     handle: ({ agent }, request) => consolesOf(agent).attach(request, () => findOwner(request.guest, agent)),
   }),
-  ...(["read", "write", "close"] as const).map((call) =>
-    route<object>({
-      method: "POST",
-      path: `/v1/consoles/HOST/${call}`,
-      permission: "admin",
-      summary: summaries[call],
-      schema: consoleCalls[call][0],
-      // The response is returned as a string so that redaction cannot alter the console data.
-      handle: async ({ agent, name }, body) => JSON.stringify(await consolesOf(agent).call(name, call, body as never)),
-    }),
-  ),
+  route({
+    ...sessionRoute("read", "waits up to 2 s for base64 `data`, or the `end`"),
+    responses: { 200: "ConsoleOutput" },
+  }),
+  route({
+    ...sessionRoute("write", "up to 3 KiB in base64; repeat unless `accepted`"),
+    responses: { 200: "ConsoleWriteResult" },
+  }),
+  route({ ...sessionRoute("close", "detaches"), responses: { 200: "Acknowledgment" } }),
 ];
+
+function sessionRoute<Call extends "read" | "write" | "close">(call: Call, summary: string) {
+  return {
+    method: "POST",
+    path: `/v1/consoles/HOST/${call}`,
+    permission: "admin",
+    summary,
+    schema: consoleCalls[call][0],
+    // Redaction must not alter the console data.
+    handle: async ({ agent, name }: RouteContext, body: object) =>
+      new JsonText(await consolesOf(agent).call(name, call, body as never)),
+  } as const;
+}
 
 function consolesOf({ consoles }: RunningAgent): NonNullable<RunningAgent["consoles"]> {
   if (consoles === undefined) throw new AgentError("NOT_FOUND", "this agent does not serve consoles");

@@ -4,7 +4,7 @@ import { authoriseCallTo } from "../operations/check-request.ts";
 import { envelope } from "../status/items/envelope.ts";
 import { knownGuests } from "../status/views/fleet-guests.ts";
 import { RefusedRequest } from "./api-failure.ts";
-import { type Route, route } from "./route.ts";
+import { JsonText, type Route, route } from "./route.ts";
 
 const patience = { maxAgeMs: 0, waitMs: 3_000 };
 
@@ -15,6 +15,7 @@ export const guestRoutes: readonly Route[] = [
     permission: "observer",
     summary: "the size, use, disks and NICs of one guest or all; waits up to 3 s for their hosts",
     schema: z.object({ guest: z.string().min(1).max(256).optional() }),
+    responses: { 200: "GuestDetailsList" },
     async handle({ agent }, { guest }) {
       const snapshot = agent.snapshot();
       const guests = guest === undefined ? [...knownGuests(snapshot).keys()] : [guest];
@@ -27,6 +28,7 @@ export const guestRoutes: readonly Route[] = [
     permission: "admin",
     summary: "For `berth clone`, `snapshot` and the like: a call to the host that has the guest",
     schema: z.strictObject({ call: z.enum(Object.keys(guestCalls) as GuestCall[]), request: z.looseObject({}) }),
+    responses: { 200: "GuestCallResult" },
     async handle({ agent, name: host }, { call, request }) {
       authoriseCallTo(host, agent.snapshot());
       if (agent.guestTasks === undefined)
@@ -34,7 +36,7 @@ export const guestRoutes: readonly Route[] = [
       const { data, error } = guestCalls[call][0].safeParse(request);
       if (error !== undefined) throw new RefusedRequest(400, "OPERATION_INVALID", z.prettifyError(error));
       // Text is not redacted. A definition must keep its passwords on its way into the policy.
-      return JSON.stringify(await agent.guestTasks.call(host, call, data as never));
+      return new JsonText(await agent.guestTasks.call(host, call, data as never));
     },
   }),
 ];

@@ -17,6 +17,7 @@ export const jobRoutes: readonly Route[] = [
     path: "/v1/jobs",
     permission: "observer",
     summary: "unfinished jobs and those of the last day; waits up to 3 s for their hosts",
+    responses: { 200: "JobList" },
     async handle(context) {
       const { self, members } = context.agent.snapshot();
       if (members.members.some(({ hostId, role }) => hostId === self && role === "observer"))
@@ -31,6 +32,7 @@ export const jobRoutes: readonly Route[] = [
     path: "/v1/jobs/ID",
     permission: "observer",
     summary: "one job",
+    responses: { 200: "Job" },
     handle: (context) => jobsOf(context).requests.get(context.name),
   }),
   route({
@@ -39,6 +41,7 @@ export const jobRoutes: readonly Route[] = [
     permission: "admin",
     summary: "a guest command; 202 with its job once that is stored, or the plan of a dry run",
     schema: jobRequestSchema,
+    responses: { 200: "JobPlan", 202: "Job" },
     handle(context, request) {
       const { requests } = jobsOf(context);
       if (request.dry_run === true) return requests.plan(request);
@@ -52,6 +55,7 @@ export const jobRoutes: readonly Route[] = [
     permission: "admin",
     summary: "cancels a job where that is safe; `force` gives up a waiting job as it stands",
     schema: z.strictObject({ operator: text.optional(), force: z.boolean().optional() }),
+    responses: { 200: "Job" },
     handle: (context, options) => jobsOf(context).requests.cancel(context.name, options),
   }),
 ];

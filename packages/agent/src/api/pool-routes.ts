@@ -16,6 +16,7 @@ export const poolRoutes: readonly Route[] = [
     path: "/v1/pools",
     permission: "observer",
     summary: "pools and other shared stores, with their free space",
+    responses: { 200: "PoolList" },
     handle({ agent }) {
       const snapshot = agent.snapshot();
       return envelope("PoolList", snapshot.self, poolItems(snapshot));
@@ -26,6 +27,7 @@ export const poolRoutes: readonly Route[] = [
     path: "/v1/pools/NAME/volumes",
     permission: "admin",
     summary: "the volumes of a pool; asks its storage",
+    responses: { 200: "VolumeList" },
     handle: async (context) =>
       envelope("VolumeList", context.agent.snapshot().self, await servicesOf(context).pools.list(context.name)),
   }),
@@ -35,6 +37,7 @@ export const poolRoutes: readonly Route[] = [
     permission: "admin",
     summary: "each host's check of a pool that the fleet key has signed",
     schema: fleetSettingSchema,
+    responses: { 200: "PoolCheckList" },
     handle: async (context, setting) => ({ items: await servicesOf(context).pools.check(setting) }),
   }),
   route({
@@ -43,6 +46,7 @@ export const poolRoutes: readonly Route[] = [
     permission: "admin",
     summary: "a setting that the fleet key has signed; returns the hosts that lack it so far",
     schema: fleetSettingSchema,
+    responses: { 200: "SettingResult" },
     handle: (context, setting) => ({ lacking: servicesOf(context).settings.put(setting) }),
   }),
 ];

@@ -5,8 +5,8 @@
  */
 
 import * as z from "zod";
-import { operatorCalls } from "../migration/calls.ts";
-import { authoriseCallTo, type OperationRequest, type Plan } from "../operations/check-request.ts";
+import { type OperatorCall, operatorCalls } from "../migration/calls.ts";
+import { authoriseCallTo, type OperationRequest } from "../operations/check-request.ts";
 import { commandTable } from "../operations/command-table.ts";
 import { name, text } from "../operations/operation.ts";
 import { operateBody, ordersBody } from "../operations/request-schema.ts";
@@ -14,8 +14,8 @@ import { signRequestSchema } from "../policy/rollout/sign-request.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { incidentItem, isIncident, timelineEntries } from "../status/incidents/incidents.ts";
 import { outages } from "../status/incidents/outages.ts";
-import { envelope } from "../status/items/envelope.ts";
-import { type DescribedKind, describeResource } from "../status/views/describe.ts";
+import { type Envelope, envelope } from "../status/items/envelope.ts";
+import { type DescribedKind, type Descriptions, describeResource } from "../status/views/describe.ts";
 import { explainGuest } from "../status/views/explain-guest.ts";
 import { guestItems, knownGuests } from "../status/views/fleet-guests.ts";
 import { claimItems, hostItems, peerItems } from "../status/views/fleet-hosts.ts";
@@ -33,10 +33,10 @@ import { followEvents } from "./follow-events.ts";
 import { guestRoutes } from "./guest-routes.ts";
 import { send } from "./http-connection.ts";
 import { jobRoutes } from "./job-routes.ts";
-import { openApiDocument } from "./open-api.ts";
 import { assetNames, sendPage } from "./page/serve-page.ts";
 import { poolRoutes } from "./pool-routes.ts";
-import { type Route, type RouteContext, route } from "./route.ts";
+import type { ResponseBodies } from "./response-bodies.ts";
+import { type Body, JsonText, type Reply, type Route, type RouteContext, route } from "./route.ts";
 import { encodePlacementSnapshot, encodeSnapshot } from "./snapshot-wire.ts";
 import { knownName } from "./typed-name.ts";
 
@@ -46,13 +46,18 @@ const hookXmlMax = 500_000;
 /** A body that does not match is accepted and ignored, for compatibility with earlier releases. */
 const reloadBody = z.object({ operator: text.optional() }).catch({});
 
+const commandResponses = { 200: "Plan", 202: "CommandResult" } as const;
+
 export const routes: readonly Route[] = [
-  get("/", "public", "the status page", (_, { query, response, agent }) => sendPage("", query, response, agent)),
+  get("/", "public", "the status page", "text/html", (_, { query, response, agent }) =>
+    sendPage("", query, response, agent),
+  ),
   ...assetNames.map((asset) =>
     route({
       method: "GET",
       path: `/${asset}`,
       permission: "public",
+      responses: { 200: asset.endsWith(".css") ? "text/css" : "text/javascript" },
       handle: ({ query, response, agent }) => sendPage(asset, query, response, agent),
     }),
   ),
@@ -61,47 +66,81 @@ export const routes: readonly Route[] = [
     path: "/healthz",
     permission: "public",
     summary: "200 while the agent runs",
+    responses: { 200: "text/plain" },
     handle: ({ response }) => send(response, 200, "ok\n", "text/plain"),
   }),
-  get("/readyz", "public", "200 if the host can take guests, else 503 with one line per reason", sendReadiness),
+  route({
+    method: "GET",
+    path: "/readyz",
+    permission: "public",
+    summary: "200 if the host can take guests, else 503 with one line per reason",
+    responses: { 200: "text/plain", 503: "text/plain" },
+    handle({ agent, response }) {
+      const missing = whyNotReady(agent.snapshot());
+      send(response, missing.length === 0 ? 200 : 503, `${missing.join("\n") || "ready"}\n`, "text/plain");
+    },
+  }),
   route({
     method: "GET",
     path: "/metrics",
     permission: "public",
     summary: "Prometheus metrics",
+    responses: { 200: "text/plain" },
     handle: async ({ response, metrics }) => send(response, 200, await metrics.text(), "text/plain; version=0.0.4"),
   }),
 
-  get("/v1/status", "observer", "what `berth status` shows", (snapshot, { agent }) =>
+  get("/v1/status", "observer", "what `berth status` shows", "StatusList", (snapshot, { agent }) =>
     list("Status", snapshot, [agentStatus(agent, snapshot)]),
   ),
-  get("/v1/guests", "observer", "the fleet's guests", (snapshot) => list("GuestList", snapshot, guestItems(snapshot))),
-  get("/v1/guests/NAME", "observer", "one guest in detail", describe("guest", "GuestDescription")),
-  get("/v1/hosts", "observer", "the fleet's hosts", (snapshot) => list("HostList", snapshot, hostItems(snapshot))),
-  get("/v1/hosts/NAME", "observer", "one host in detail", describe("host", "HostDescription")),
-  get("/v1/networks", "observer", "this host's networks", (snapshot) =>
+  get("/v1/guests", "observer", "the fleet's guests", "GuestList", (snapshot) =>
+    list("GuestList", snapshot, guestItems(snapshot)),
+  ),
+  get(
+    "/v1/guests/NAME",
+    "observer",
+    "one guest in detail",
+    "GuestDescriptionList",
+    describe("guest", "GuestDescription"),
+  ),
+  get("/v1/hosts", "observer", "the fleet's hosts", "HostList", (snapshot) =>
+    list("HostList", snapshot, hostItems(snapshot)),
+  ),
+  get("/v1/hosts/NAME", "observer", "one host in detail", "HostDescriptionList", describe("host", "HostDescription")),
+  get("/v1/networks", "observer", "this host's networks", "NetworkList", (snapshot) =>
     envelope("NetworkList", snapshot.self, networkItems(snapshot), networksElsewhere(snapshot)),
   ),
-  get("/v1/networks/NAME", "observer", "one network in detail", describe("network", "NetworkDescription")),
-  get("/v1/claims", "observer", "each guest's owner", (snapshot) => list("ClaimList", snapshot, claimItems(snapshot))),
-  get("/v1/promises", "observer", "promises and their outcomes", (snapshot) =>
+  get(
+    "/v1/networks/NAME",
+    "observer",
+    "one network in detail",
+    "NetworkDescriptionList",
+    describe("network", "NetworkDescription"),
+  ),
+  get("/v1/claims", "observer", "each guest's owner", "ClaimList", (snapshot) =>
+    list("ClaimList", snapshot, claimItems(snapshot)),
+  ),
+  get("/v1/promises", "observer", "promises and their outcomes", "PromiseList", (snapshot) =>
     list("PromiseList", snapshot, promiseItems(snapshot)),
   ),
-  get("/v1/peers", "observer", "peer connections", (snapshot) => list("PeerList", snapshot, peerItems(snapshot))),
+  get("/v1/peers", "observer", "peer connections", "PeerList", (snapshot) =>
+    list("PeerList", snapshot, peerItems(snapshot)),
+  ),
   get(
     "/v1/holds",
     "observer",
     "active holds; `hosts` has each host's `serials`, and whether its lease is `settled`",
+    "HoldList",
     holdList,
   ),
-  get("/v1/policy", "observer", "the policy in force", ({ policy }) => policyItem(policy)),
-  get("/v1/members", "observer", "the signed member list", ({ members }) => members),
+  get("/v1/policy", "observer", "the policy in force", "Policy", ({ policy }) => policyItem(policy)),
+  get("/v1/members", "observer", "the signed member list", "MemberDocument", ({ members }) => members),
   route({
     method: "GET",
     path: "/v1/explain",
     permission: "observer",
     summary: "why a guest does or does not run on a host",
     schema: z.object({ guest: z.string().min(1), on: z.string().optional() }),
+    responses: { 200: "ExplanationList" },
     handle({ agent }, { guest, on }) {
       const snapshot = agent.snapshot();
       const item = explainGuest(snapshot, guest, on && nameOf("host", on, snapshot));
@@ -116,6 +155,8 @@ export const routes: readonly Route[] = [
     summary:
       "the event log; `follow=1` streams one event per line. With `guest` and no `since_id`, also other hosts' events, marked `said_by`",
     schema: eventsQuery,
+    responses: { 200: "EventList" },
+    stream: "Event",
     handle({ agent, response }, query) {
       if (query.follow) return followEvents(agent, query, response);
       const snapshot = agent.snapshot();
@@ -129,6 +170,7 @@ export const routes: readonly Route[] = [
     permission: "observer",
     summary: "the incidents in the event logs of all hosts, each with its timeline",
     schema: eventsQuery,
+    responses: { 200: "IncidentList" },
     handle({ agent }, { sinceMs = 0, guest }) {
       const snapshot = agent.snapshot();
       const found = outages(timelineEntries(snapshot, agent.events(0, sinceMs), sinceMs)).filter(
@@ -139,47 +181,73 @@ export const routes: readonly Route[] = [
     },
   }),
   // Not for observers: guest definitions may contain passwords.
-  get("/v1/snapshot", "admin", "the agent's whole state", encodeSnapshot),
+  get(
+    "/v1/snapshot",
+    "admin",
+    "the agent's whole state",
+    "InternalState",
+    (snapshot) => new JsonText(snapshot, encodeSnapshot),
+  ),
   route({
     method: "GET",
     path: "/v1/rollout",
     permission: "admin",
     summary: "the part of the snapshot that shows each host's policy",
+    responses: { 200: "InternalState" },
     handle({ agent }) {
       const { self, members, peers, rollout } = agent.rollout?.() ?? agent.snapshot();
-      return encodeSnapshot({ self, members, peers, ...(rollout && { rollout }) });
+      return new JsonText({ self, members, peers, ...(rollout && { rollout }) }, encodeSnapshot);
     },
   }),
-  get("/v1/books", "admin", "the placement input of `berth plan` and `berth balance`", ({ books }) =>
-    encodePlacementSnapshot(books?.() ?? { hosts: [], guests: [] }),
+  get(
+    "/v1/books",
+    "admin",
+    "the placement input of `berth plan` and `berth balance`",
+    "InternalState",
+    ({ books }) => new JsonText(books?.() ?? { hosts: [], guests: [] }, encodePlacementSnapshot),
   ),
 
-  post("/v1/operate", "an operator command; 202 once accepted, not once complete", operateBody, operate),
-  post("/v1/orders", "an operator command for another host; 202 once that host has accepted it", ordersBody, operate),
+  post(
+    "/v1/operate",
+    "an operator command; 202 once accepted, not once complete",
+    commandResponses,
+    operateBody,
+    operate,
+  ),
+  post(
+    "/v1/orders",
+    "an operator command for another host; 202 once that host has accepted it",
+    commandResponses,
+    ordersBody,
+    operate,
+  ),
   post(
     "/v1/holds",
     "sets a hold, or ends it with 0 `seconds`; 202 with the `hosts` that have to acknowledge it",
+    { 202: "HoldResult" },
     commandTable.hold.schema.omit({ kind: true }),
     async (context, body) => {
-      const { hosts, left_out } = await operate(context, { command: { ...body, kind: "hold" } });
+      const { hosts = [], left_out = [] } = await operate(context, { command: { ...body, kind: "hold" } });
       const hold = holdItems(context.agent.snapshot()).find(({ subject }) => subject === body.subject) ?? null;
       return { hold, hosts, left_out };
     },
   ),
-  moveQuery("plan", "how and where the owner would move a guest"),
-  moveQuery("list", "the host's current and recent migrations"),
+  moveRoute("plan", "how and where the owner would move a guest", "MovePlan", queryMoves("plan")),
+  moveRoute("list", "the host's current and recent migrations", "MoveList", queryMoves("list")),
   moveCommand("start", "move", "starts migrations from the host"),
   moveCommand("cancel", "cancel-move", "cancels a migration"),
   ...consoleRoutes,
   ...guestRoutes,
   ...jobRoutes,
   ...poolRoutes,
-  get("/v1/openapi.json", "observer", "these routes as an OpenAPI document", () =>
-    JSON.stringify(openApiDocument(routes)),
-  ),
+  get("/v1/openapi.json", "observer", "these routes as an OpenAPI document", "OpenApiDocument", async () => {
+    const { openApiDocument } = await import("./open-api.ts");
+    return new JsonText(openApiDocument(routes, commandTable));
+  }),
   post(
     "/v1/policy/sign",
     "For `berth policy push` without the fleet key: has a signer sign the policy, or only names the signer",
+    { 200: "SigningResult" },
     z.strictObject({ policy: signRequestSchema.optional() }),
     ({ agent }, { policy }) => {
       if (agent.policySigning === undefined)
@@ -190,6 +258,7 @@ export const routes: readonly Route[] = [
   post(
     "/v1/reload",
     "reloads the policy and returns the one in force",
+    { 200: "Policy" },
     reloadBody,
     async ({ agent, log }, { operator }) => {
       agent.audit?.("reload", operator);
@@ -200,18 +269,20 @@ export const routes: readonly Route[] = [
   post(
     "/v1/leave",
     "the last host leaves its fleet with its guests running; 202 once the agent is stopping",
+    { 202: "LeaveResult" },
     z.strictObject({ operator: text }),
     async ({ agent, log, response }, { operator }) => {
       const notes = await agent.leave(operator);
       log.warn("OPERATOR_COMMAND", "operator command on the local socket: leave", { audit: true, operator });
       response.statusCode = 202;
-      return { taken: "leave", notes };
+      return { taken: "leave" as const, notes };
     },
   ),
   {
     ...post(
       "/v1/hook",
       "libvirt's hook asks whether a guest may start here",
+      { 200: "HookVerdict" },
       z.strictObject({ guest: name, operation: z.string().min(1).max(64), xml: z.string().max(hookXmlMax).optional() }),
       ({ agent }, { guest, operation, xml }) => agent.hook(guest, operation, xml),
     ),
@@ -220,52 +291,75 @@ export const routes: readonly Route[] = [
   post(
     "/v1/checks/ports",
     "For doctor: this host and its peers probe each other's ports",
+    { 200: "PortCheck" },
     z.strictObject({}),
     ({ agent }) => agent.checkPorts?.() ?? { checked_by: [], faults: [] },
   ),
   post(
     "/v1/checks/notify",
     "sends a test message to each of this host's receivers",
+    { 200: "ReceiverList" },
     z.strictObject({}),
     async ({ agent }) => envelope("ReceiverList", agent.snapshot().self, (await agent.testNotifications?.()) ?? []),
   ),
   post(
     "/v1/failures",
     "records a failure outside Berth, such as that of a backup, as an incident",
+    { 200: "FailureRecorded" },
     z.strictObject({ text: z.string().trim().min(1).max(16_384) }),
     ({ agent }, { text }) => {
       agent.reportFailure?.(text.replace(/\p{Cc}+/gu, " ").slice(0, 300));
-      return { recorded: true };
+      return { recorded: true as const };
     },
   ),
-  post("/v1/checks/migration-socket", "For doctor: connects to its test domain", z.strictObject({}), async () => {
-    const { checkMigrationSocket } = await import("../migration/link/socket-check.ts");
-    return { problem: (await checkMigrationSocket()) ?? null };
-  }),
+  post(
+    "/v1/checks/migration-socket",
+    "For doctor: connects to its test domain",
+    { 200: "MigrationSocketCheck" },
+    z.strictObject({}),
+    async () => {
+      const { checkMigrationSocket } = await import("../migration/link/socket-check.ts");
+      return { problem: (await checkMigrationSocket()) ?? null };
+    },
+  ),
   post(
     "/v1/fence-peer",
     "DRBD's handler asks whether a resource may continue without its peer: `recorded`, `pending` or `refused`",
+    { 200: "PeerFenceVerdict" },
     z.strictObject({ resource: z.string().min(1).max(256) }),
     ({ agent }, { resource }) => agent.fencePeer?.(resource) ?? { kind: "refused", why: "this host runs no guests" },
   ),
 ];
 
-type View = (snapshot: AgentSnapshot, context: RouteContext) => ReturnType<Route["handle"]>;
+type Handler<Input, Of extends Body> = (context: RouteContext, input: Input) => Reply<Of>;
 
-function get(path: string, permission: Route["permission"], summary: string, view: View): Route {
-  return { method: "GET", path, permission, summary, handle: (context) => view(context.agent.snapshot(), context) };
+function get<Of extends Body>(
+  path: string,
+  permission: Route["permission"],
+  summary: string,
+  body: Of,
+  view: (snapshot: AgentSnapshot, context: RouteContext) => Reply<Of>,
+): Route {
+  const handle = (context: RouteContext) => view(context.agent.snapshot(), context);
+  return route<unknown, Of>({ method: "GET", path, permission, summary, responses: { 200: body }, handle });
 }
 
-function post<Input>(path: string, summary: string, schema: z.ZodType<Input>, handle: Route<Input>["handle"]): Route {
-  return route({ method: "POST", path, permission: "admin", summary, schema, handle });
+function post<Input, Of extends Body>(
+  path: string,
+  summary: string,
+  responses: Readonly<Record<number, Of>>,
+  schema: z.ZodType<Input>,
+  handle: Handler<Input, Of>,
+): Route {
+  return route<Input, Of>({ method: "POST", path, permission: "admin", summary, schema, responses, handle });
 }
 
-function list(kind: string, snapshot: AgentSnapshot, items: readonly object[]): object {
+function list<Item>(kind: string, snapshot: AgentSnapshot, items: readonly Item[]): Envelope<Item> {
   return envelope(kind, snapshot.self, items, unreachableItems(reachabilityByHost(snapshot)));
 }
 
-function describe(kind: DescribedKind, listKind: string): View {
-  return (snapshot, { agent, name }) => {
+function describe<Kind extends DescribedKind>(kind: Kind, listKind: string) {
+  return (snapshot: AgentSnapshot, { agent, name }: RouteContext): Envelope<Descriptions[Kind]> => {
     const known = nameOf(kind, name, snapshot);
     const query = { guest: kind === "guest" ? known : undefined, sinceId: 0, sinceMs: undefined, follow: false };
     const item = describeResource(kind, known, snapshot, withPeerEvents(agent.events(), query, snapshot));
@@ -285,16 +379,11 @@ function nameOf(kind: DescribedKind, typed: string, snapshot: AgentSnapshot): st
   return knownName(typed, known, kind === "guest");
 }
 
-function sendReadiness(snapshot: AgentSnapshot, { response }: RouteContext): void {
-  const missing = whyNotReady(snapshot);
-  send(response, missing.length === 0 ? 200 : 503, `${missing.join("\n") || "ready"}\n`, "text/plain");
-}
-
 /** The whole command is logged, because some commands assert facts that Berth cannot verify. */
 async function operate(
   { agent, log, response }: RouteContext,
   request: OperationRequest,
-): Promise<Plan & { taken?: string }> {
+): Promise<ResponseBodies["Plan" | "CommandResult"]> {
   if (request.dry_run === true) return agent.operate(request);
   const { command, ...options } = request;
   const { kind, ...details } = command;
@@ -304,21 +393,22 @@ async function operate(
   return { taken: kind, ...(await agent.operate(request)) };
 }
 
-function moveRoute(call: keyof typeof operatorCalls, summary: string, handle: Route<object>["handle"]): Route {
-  return { ...post<object>(`/v1/moves/HOST/${call}`, summary, operatorCalls[call][0], handle), invalidStatus: 409 };
+function moveRoute<Of extends Body>(call: OperatorCall, summary: string, body: Of, handle: Handler<object, Of>): Route {
+  const path = `/v1/moves/HOST/${call}`;
+  return { ...post<object, Of>(path, summary, { 200: body }, operatorCalls[call][0], handle), invalidStatus: 409 };
 }
 
-function moveQuery(call: "plan" | "list", summary: string): Route {
-  return moveRoute(call, summary, ({ agent, name: host }, body) => {
+function queryMoves<Call extends "plan" | "list">(call: Call) {
+  return ({ agent, name: host }: RouteContext, body: object) => {
     authoriseCallTo(host, agent.snapshot());
     if (agent.moves === undefined)
       throw new RefusedRequest(404, "NOT_FOUND", "this agent does not support live migration");
     return agent.moves.call(host, call, body as never);
-  });
+  };
 }
 
 function moveCommand(call: "start" | "cancel", kind: "move" | "cancel-move", summary: string): Route {
-  return moveRoute(call, summary, async ({ agent, name: host }, body) => {
+  return moveRoute(call, summary, "Acknowledgment", async ({ agent, name: host }, body) => {
     await agent.operate({ host, command: commandTable[kind].schema.parse({ ...body, kind }) });
     return {};
   });

@@ -6,6 +6,7 @@ import type { AgentMetrics } from "./agent-metrics.ts";
 import { RefusedRequest } from "./api-failure.ts";
 import { checkDeclaredSize, parseBody, readBody, send } from "./http-connection.ts";
 import { withKnownNames } from "./request-names.ts";
+import type { BodyName, ResponseBodies } from "./response-bodies.ts";
 import type { RunningAgent } from "./running-agent.ts";
 
 /**
@@ -28,7 +29,26 @@ export interface RouteContext extends RouteServices {
   readonly response: ServerResponse;
 }
 
-export interface Route<Input = unknown> {
+/** The name of a JSON body, or the media type of a text, which the handler sends itself. */
+export type Body = BodyName | `text/${string}`;
+
+/** A body that is already encoded. It is sent without redaction. */
+export class JsonText<Value> {
+  readonly text: string;
+  declare private readonly value: Value;
+
+  constructor(value: Value, encode: (value: Value) => string = JSON.stringify) {
+    this.text = encode(value);
+  }
+}
+
+// biome-ignore lint/suspicious/noConfusingVoidType: handlers that respond themselves return nothing
+type Sent = void;
+type Json<Name extends BodyName> = ResponseBodies[Name] | JsonText<ResponseBodies[Name]>;
+type Result<Of extends Body, Line> = (Of extends BodyName ? Json<Of> : Sent) | (Line extends BodyName ? Sent : never);
+export type Reply<Of extends Body, Line = never> = NoInfer<Result<Of, Line> | Promise<Result<Of, Line>>>;
+
+export interface Route<Input = unknown, Of extends Body = Body, Line extends BodyName = BodyName> {
   readonly method: "GET" | "POST";
   /** A segment in capitals is a placeholder. */
   readonly path: string;
@@ -37,6 +57,10 @@ export interface Route<Input = unknown> {
   readonly summary?: string;
   /** Validates the body of a POST or the query of a GET. */
   readonly schema?: z.ZodType<Input>;
+  /** The body by HTTP status. Every other status has a `Failure`. */
+  readonly responses: Readonly<Record<number, Of>>;
+  /** Set if the handler may instead stream these as NDJSON. */
+  readonly stream?: Line;
   /** HTTP status for input that does not match the schema. @default 400 */
   readonly invalidStatus?: number;
   /**
@@ -44,15 +68,14 @@ export interface Route<Input = unknown> {
    * different domain. @default false
    */
   readonly exactNames?: boolean;
-  /** @returns a JSON value or JSON text, sent with `response.statusCode`; undefined if the handler has responded */
-  handle(context: RouteContext, input: Input): Reply | Promise<Reply>;
+  /** @returns the body, which is sent with `response.statusCode`; undefined if the handler has responded */
+  handle(context: RouteContext, input: Input): Reply<Of, Line>;
 }
 
-// biome-ignore lint/suspicious/noConfusingVoidType: handlers that respond themselves return nothing
-type Reply = object | string | void;
-
-export function route<Input>(definition: Route<Input>): Route {
-  return definition;
+export function route<Input, Of extends Body, Line extends BodyName = never>(
+  definition: Route<Input, Of, Line>,
+): Route {
+  return definition as Route;
 }
 
 interface Match {
@@ -97,5 +120,6 @@ export async function serveRoute(
   }
   const reply = await route.handle({ ...services, name, query, response }, parsed?.data);
   if (reply === undefined) return;
-  send(response, response.statusCode, `${typeof reply === "string" ? reply : redactJson(JSON.stringify(reply))}\n`);
+  const text = reply instanceof JsonText ? reply.text : redactJson(JSON.stringify(reply));
+  send(response, response.statusCode, `${text}\n`);
 }

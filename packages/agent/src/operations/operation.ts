@@ -60,9 +60,15 @@ export interface Effect {
   readonly stopping?: readonly { readonly guest: GuestId; readonly host: HostId; readonly step: number }[];
 }
 
+/** The fields that only some commands return. */
+type EffectField = Exclude<keyof Effect, "steps">;
+type EffectWith<Field extends EffectField> = Effect & { readonly [Other in Exclude<EffectField, Field>]?: never };
+
 /** The definition of an operator command. Each has a file in `commands/` and a row in `command-table.ts`. */
-export interface Operation<Schema extends z.ZodObject = z.ZodObject> {
+export interface Operation<Schema extends z.ZodObject = z.ZodObject, Field extends EffectField = EffectField> {
   readonly schema: Schema;
+  /** The fields of `Effect` that the response may have, beside `steps`. `validate` can return no others. */
+  readonly response?: readonly Field[];
   /** `remote`: other hosts may send the command. `dry-run`: it is only a check for the CLI. @default local only */
   readonly access?: "remote" | "dry-run";
   describe(command: z.infer<Schema>): string;
@@ -71,7 +77,7 @@ export interface Operation<Schema extends z.ZodObject = z.ZodObject> {
   /** Returns the host that executes a strict request which names none. @default this host */
   target?(command: z.infer<Schema>, snapshot: AgentSnapshot): HostId;
   /** Must be pure. @throws AgentError */
-  validate(command: z.infer<Schema>, context: Context): Effect;
+  validate(command: z.infer<Schema>, context: Context): NoInfer<EffectWith<Field>>;
   /** Set if the migration service executes the command. `call` is the call that carries it between hosts. */
   readonly migration?: {
     readonly call: "start" | "cancel";
@@ -79,6 +85,8 @@ export interface Operation<Schema extends z.ZodObject = z.ZodObject> {
   };
 }
 
-export function operation<Schema extends z.ZodObject>(definition: Operation<Schema>): Operation<Schema> {
+export function operation<Schema extends z.ZodObject, Field extends EffectField = never>(
+  definition: Operation<Schema, Field>,
+): Operation<Schema, Field> {
   return definition;
 }

@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import { openApiDocument } from "../../src/api/open-api.ts";
 import { routes } from "../../src/api/route-table.ts";
+import { commandTable } from "../../src/operations/command-table.ts";
 
-const { paths } = JSON.parse(JSON.stringify(openApiDocument(routes)));
+const { paths } = JSON.parse(JSON.stringify(openApiDocument(routes, commandTable)));
 
 test("every listed route is an operation with its own id", () => {
   const ids = Object.values<object>(paths).flatMap((methods) => Object.values(methods).map((each) => each.operationId));

@@ -7,6 +7,7 @@ import { name, operation } from "../operation.ts";
 /** The only way to start a guest from data other than what it last wrote. It applies to one start on this host. */
 export const acceptData = operation({
   schema: z.strictObject({ kind: z.literal("accept-data"), guest: name, overlay: z.boolean() }),
+  response: ["acceptsData"],
   describe: ({ guest, overlay }) => `accept other data for ${guest}${overlay ? ", with its unrecorded overlay" : ""}`,
   validate({ guest, overlay }, { snapshot, host }) {
     const { view, claim, adverts } = requireGuest(guest, snapshot);

@@ -21,6 +21,7 @@ export const planBalance = operation({
 /** Executed by `workflows.ts`. */
 export const balance = operation({
   schema: z.strictObject({ kind: z.literal("balance"), boot: z.boolean().optional(), ...migrationOptions }),
+  response: ["moves", "staying", "reasons"],
   describe: () => "balance",
   validate({ boot = false, confirmed = [] }, context) {
     const unable = confirmed.find((move) => !mayBalance(move, boot));

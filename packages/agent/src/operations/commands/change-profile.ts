@@ -15,6 +15,7 @@ export const changeProfile = operation({
     ignore_watchdog: z.boolean().optional(),
     force: z.boolean().optional(),
   }),
+  response: ["unchanged", "left_out"],
   describe: ({ profile }) => `change-profile to ${profile}`,
   detail: ({ ignore_watchdog, force }) =>
     [ignore_watchdog && "ignoring watchdog devices", force && "forced"].filter(Boolean).join(", ") || undefined,

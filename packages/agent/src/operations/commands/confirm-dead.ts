@@ -9,6 +9,7 @@ import { name, operation, text } from "../operation.ts";
 
 export const confirmDead = operation({
   schema: z.strictObject({ kind: z.literal("confirm-dead"), host: name, operator: text }),
+  response: ["guests", "previous_boot"],
   describe: ({ host }) => `confirm-dead ${host}`,
   validate({ kind, host, operator }, context) {
     const { snapshot, strict } = context;

@@ -12,6 +12,7 @@ import { operation } from "../operation.ts";
 
 export const cordon = operation({
   schema: z.strictObject({ kind: z.literal("cordon"), allow_stranded: z.boolean().optional() }),
+  response: ["unchanged", "guests"],
   access: "remote",
   describe: () => "cordon",
   validate({ kind, allow_stranded }, context) {
@@ -29,6 +30,7 @@ export const cordon = operation({
 
 export const uncordon = operation({
   schema: z.strictObject({ kind: z.literal("uncordon") }),
+  response: ["unchanged"],
   access: "remote",
   describe: () => "uncordon",
   validate: ({ kind }, context) => (isForWitness(context) ? { steps: [], unchanged: true } : { steps: [{ kind }] }),

@@ -15,6 +15,7 @@ export const drain = operation({
     /** Also plans and starts the migrations; see `workflows.ts`. `boot_after` is in seconds. */
     migrate: z.strictObject({ ...migrationOptions, boot_after: z.number().nonnegative().optional() }).optional(),
   }),
+  response: ["unchanged", "guests", "quorum_loss", "moves"],
   access: "remote",
   describe: () => "drain",
   validate({ kind, allow_stranded, skip_held, migrate }, context) {
@@ -55,6 +56,7 @@ export const drain = operation({
 
 export const undrain = operation({
   schema: z.strictObject({ kind: z.literal("undrain") }),
+  response: ["unchanged"],
   access: "remote",
   describe: () => "undrain",
   validate: ({ kind }, context) => (isForWitness(context) ? { steps: [], unchanged: true } : { steps: [{ kind }] }),

@@ -18,6 +18,7 @@ export const hold = operation({
     without: z.array(name).max(1024).readonly().exactOptional(),
     operator: text,
   }),
+  response: ["hosts", "left_out", "quorum"],
   describe: ({ subject, seconds }) => `hold ${subject} ${seconds === 0 ? "--end" : `for ${Math.round(seconds)} s`}`,
   detail: ({ without = [] }) => (without.length === 0 ? undefined : `without ${without.join(", ")}`),
   validate(command, { snapshot }) {

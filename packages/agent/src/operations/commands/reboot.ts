@@ -11,6 +11,7 @@ import { name, operation } from "../operation.ts";
 /** The guest keeps its process and its claim, so the protocol is not involved. */
 export const reboot = operation({
   schema: z.strictObject({ kind: z.literal("reboot"), guest: name, force: z.boolean().optional() }),
+  response: ["reboots"],
   access: "remote",
   describe: ({ guest, force }) => `reboot ${guest}${force === true ? " --force" : ""}`,
   target: (command, snapshot) =>

@@ -5,6 +5,7 @@ import { name, operation } from "../operation.ts";
 
 export const retry = operation({
   schema: z.strictObject({ kind: z.literal("retry"), guest: name }),
+  response: ["unchanged"],
   access: "remote",
   describe: ({ guest }) => `retry ${guest}`,
   target: requireOwner,

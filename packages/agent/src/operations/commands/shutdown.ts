@@ -17,6 +17,7 @@ export const shutdown = operation({
     poweroff: z.boolean().optional(),
     operator: text,
   }),
+  response: ["stopping", "left_out"],
   describe: ({ poweroff }) => (poweroff ? "fleet shutdown --poweroff" : "fleet shutdown"),
   validate({ kind, within_seconds: seconds, poweroff: powersOff = false }, { snapshot }) {
     // The last host to run the command may find the other voters off already.
@@ -40,6 +41,7 @@ export const shutdown = operation({
 
 export const cancelShutdown = operation({
   schema: z.strictObject({ kind: z.literal("cancel-shutdown"), operator: text }),
+  response: ["unchanged"],
   describe: () => "fleet shutdown --cancel",
   validate({ kind }, { snapshot }) {
     const unchanged = snapshot.claims.shutdown?.fleet === undefined;

@@ -42,6 +42,7 @@ export const stop = operation({
 /** Lifts a stop order. This needs neither the last owner nor a promise, so that every stop can be lifted. */
 export const start = operation({
   schema: z.strictObject({ kind: z.literal("start"), guest: name, operator: text }),
+  response: ["unchanged"],
   describe: ({ guest }) => `start ${guest}`,
   validate({ guest, operator: by }, { snapshot }) {
     const isStopped = stoppedOf(snapshot, guest) !== undefined;

@@ -7,6 +7,7 @@ import { name, operation, text } from "../operation.ts";
 
 export const takeover = operation({
   schema: z.strictObject({ kind: z.literal("takeover"), guest: name, from: name, operator: text }),
+  response: ["guests"],
   describe: ({ guest, from }) => `confirm-dead ${from}, claim ${guest}`,
   validate({ guest, from, operator }, context) {
     const { snapshot, host } = context;

@@ -13,25 +13,37 @@ import { changesElsewhere } from "./waiting-changes.ts";
 
 const eventsMax = 10;
 
-export type DescribedKind = "guest" | "host" | "network";
+/** Sent in API responses, so their field names are fixed. */
+export type GuestDescription = NonNullable<ReturnType<typeof describeGuest>>;
+export type HostDescription = NonNullable<ReturnType<typeof describeHost>>;
+export type NetworkDescription = NonNullable<ReturnType<typeof describeNetwork>>;
 
-export function describeResource(
-  kind: DescribedKind,
+export interface Descriptions {
+  readonly guest: GuestDescription;
+  readonly host: HostDescription;
+  readonly network: NetworkDescription;
+}
+
+export type DescribedKind = keyof Descriptions;
+
+type Describer<Item> = (name: string, snapshot: AgentSnapshot, events: readonly EventItem[]) => Item | undefined;
+
+const describers: { readonly [Kind in DescribedKind]: Describer<Descriptions[Kind]> } = {
+  guest: describeGuest,
+  host: describeHost,
+  network: describeNetwork,
+};
+
+export function describeResource<Kind extends DescribedKind>(
+  kind: Kind,
   name: string,
   snapshot: AgentSnapshot,
   events: readonly EventItem[],
-): object | undefined {
-  switch (kind) {
-    case "guest":
-      return describeGuest(name, snapshot, events);
-    case "host":
-      return describeHost(name, snapshot, events);
-    case "network":
-      return describeNetwork(name, snapshot);
-  }
+): Descriptions[Kind] | undefined {
+  return describers[kind](name, snapshot, events);
 }
 
-function describeGuest(name: string, snapshot: AgentSnapshot, events: readonly EventItem[]): object | undefined {
+function describeGuest(name: string, snapshot: AgentSnapshot, events: readonly EventItem[]) {
   const known = knownGuests(snapshot).get(name);
   if (known === undefined) return undefined;
   const { domain, promise, view } = known;
@@ -69,7 +81,7 @@ function describeGuest(name: string, snapshot: AgentSnapshot, events: readonly E
   };
 }
 
-function copyJson({ host, state, state_reason, uuid, duplicate, age_seconds, dead_uplink }: GuestItem): object {
+function copyJson({ host, state, state_reason, uuid, duplicate, age_seconds, dead_uplink }: GuestItem) {
   return {
     host,
     state,
@@ -82,21 +94,11 @@ function copyJson({ host, state, state_reason, uuid, duplicate, age_seconds, dea
 }
 
 /** Adds the replicas as text, because the text layout omits nested lists. */
-function replicationJson({ guest: _, ...item }: ReplicationItem): object {
+function replicationJson({ guest: _, ...item }: ReplicationItem) {
   return { ...item, details: replicasText(item) };
 }
 
-function claimJson({
-  owner,
-  owner_state,
-  epoch,
-  incarnation,
-  run_id,
-  next,
-  mode,
-  said_by,
-  age_seconds,
-}: ClaimItem): object {
+function claimJson({ owner, owner_state, epoch, incarnation, run_id, next, mode, said_by, age_seconds }: ClaimItem) {
   return {
     owner,
     owner_state,
@@ -110,7 +112,7 @@ function claimJson({
   };
 }
 
-function describeHost(name: string, snapshot: AgentSnapshot, events: readonly EventItem[]): object | undefined {
+function describeHost(name: string, snapshot: AgentSnapshot, events: readonly EventItem[]) {
   const host = hostItems(snapshot).find((item) => item.name === name);
   if (host === undefined) return undefined;
   const peer = peerItems(snapshot).find((item) => item.name === name);
@@ -136,7 +138,7 @@ function describeHost(name: string, snapshot: AgentSnapshot, events: readonly Ev
   };
 }
 
-function describeNetwork(name: string, snapshot: AgentSnapshot): object | undefined {
+function describeNetwork(name: string, snapshot: AgentSnapshot) {
   const network = networkItems(snapshot).find((item) => item.name === name);
   if (network === undefined) return undefined;
   const promise = snapshot.policy.promises.find((each) => each.kind === "network" && each.name === name);
@@ -147,7 +149,7 @@ function describeNetwork(name: string, snapshot: AgentSnapshot): object | undefi
   };
 }
 
-function promiseJson(promise: EnvironmentPromise, snapshot: AgentSnapshot): object {
+function promiseJson(promise: EnvironmentPromise, snapshot: AgentSnapshot) {
   const { resources } = promise;
   return {
     state: promise.state,
@@ -164,7 +166,7 @@ function promiseJson(promise: EnvironmentPromise, snapshot: AgentSnapshot): obje
   };
 }
 
-function passJson(kind: "guest" | "network", name: string, { lastPass }: AgentSnapshot): object | null {
+function passJson(kind: "guest" | "network", name: string, { lastPass }: AgentSnapshot) {
   const report = lastPass?.promises.find((each) => each.kind === kind && each.name === name);
   if (report === undefined) return null;
   const { outcome, reason, pending, warnings, failure } = report;
