@@ -50,9 +50,12 @@ const secretKey = /^(?:pass(?:wd|word|phrase)|UserData|SecretAccessKey|SessionTo
 
 /** Commands look guests up by the names and paths in API responses, so these must arrive unaltered. */
 const nameOrPath = /^[^\s"'<?&,;:]*$/;
+/** A promise's `meta` tag, which may look like a name. */
+const secretTag = /^(\s*cloud_(?:password|user_data)=).+/s;
 
 export function redact(text: string, { thorough = false } = {}): string {
   if (!mayContainSecret.test(text)) return text;
+  if (secretTag.test(text)) return text.replace(secretTag, `$1${hiddenSecret}`);
   if (!thorough && nameOrPath.test(text)) return text.replace(joinToken, `$1${hiddenSecret}`);
   return (thorough ? thoroughRules : rules).reduce((rest, each) => rest.replace(each, `$1${hiddenSecret}`), text);
 }
@@ -60,11 +63,13 @@ export function redact(text: string, { thorough = false } = {}): string {
 /** Redacts each string of a JSON text on its own, so that the result is valid JSON. */
 export function redactJson(json: string, { thorough = false, indent = 0 } = {}): string {
   if (!mayContainSecret.test(json)) return json;
-  const replacer = (key: string, value: unknown) => {
-    if (typeof value !== "string") return value;
-    return secretKey.test(key) ? hiddenSecret : redact(value, { thorough });
-  };
-  return JSON.stringify(JSON.parse(json), replacer, indent);
+  return JSON.stringify(JSON.parse(json), (key, value) => redactField(key, value, { thorough }), indent);
+}
+
+/** Redacts a field of an object if it is a string. Some fields are secrets by their name alone. */
+export function redactField(key: string, value: unknown, { thorough = false } = {}): unknown {
+  if (typeof value !== "string") return value;
+  return secretKey.test(key) ? hiddenSecret : redact(value, { thorough });
 }
 
 /** For secrets that have no recognizable form, such as a password that a program repeats in its output. */

@@ -1,4 +1,6 @@
+import { signSetting } from "@berth/agent/settings/signed-setting";
 import { expect, test } from "vitest";
+import { ApiContract, type Call, exchange } from "../../../packages/agent/test/api/api-contract.ts";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { agentOf } from "../../support/fleet/moving-fleet.ts";
 import { diskSite, diskXml } from "./site.ts";
@@ -32,6 +34,25 @@ test("a volume that a move has left stays the fleet's without its mark and its j
   expect(await sh("ls -A one")).toBe("");
 });
 
+test("the API replaces no pool, and its responses match its document", async () => {
+  const host = fleet().host("h1");
+  const send = (call: Call) => exchange(host.socketPath, call);
+  const body = signSetting(host.stateDir, "pools.one", { type: "dir", path: `${nasPath}/two` });
+  expect((await send({ method: "post", path: "/v1/settings", body })).text).toContain("already has a pool one");
+  const contract = new ApiContract((await send({ method: "get", path: "/v1/openapi.json" })).value);
+  const reads = ["pools", "pools/two/volumes", "status", "hosts/h1", "guests/web", "details", "jobs"];
+  const calls: Call[] = [
+    ...reads.map((path) => ({ method: "get", path: `/v1/${path}` }) as const),
+    { method: "post", path: "/v1/checks/migration-socket", body: {} },
+    { method: "post", path: "/v1/guest-calls/h1", body: { call: "snapshots", request: { guest: "web" } } },
+  ];
+  for (const call of calls) {
+    const response = await send(call);
+    expect(response.status, response.text).toBe(200);
+    expect(contract.problems(call, response)).toEqual([]);
+  }
+});
+
 test("an earlier policy shows the unmarked volume of a deleted guest that never ran", async () => {
   await run("clone web copy --down --pool one");
   await run("delete copy --yes");
@@ -57,7 +78,11 @@ test("access to the socket is not enough to delete a volume", async () => {
   const command = { kind: "delete-volume", pool: "one", guest: stray } as const;
   await expect(agent().jobs.submit({ command })).rejects.toMatchObject({ code: "NOT_AUTHORISED" });
   const request = { guest: stray, task: { kind: "delete-volumes", pool: "one" }, operator: "ann" } as const;
-  await expect(agent().guestCall("h1", "startTask", request)).rejects.toThrow("only a job deletes volumes");
+  await expect(agent().guestCall("h1", "startTask", request)).rejects.toThrow("the socket is not enough");
+  const policy_token = await sh(`cat ${fleet().host("h1").stateDir}/jobs/policy-token`);
+  const body = { call: "startTask", request, policy_token };
+  const { text } = await exchange(fleet().host("h1").socketPath, { method: "post", path: "/v1/guest-calls/h1", body });
+  expect(text).toContain("only a job can perform it");
 });
 
 test("a volume is kept while a process reads it as a backing image", async () => {

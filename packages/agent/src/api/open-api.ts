@@ -1,6 +1,8 @@
 /** Describes the listed routes in OpenAPI 3.1. The agent loads this module only when a client asks for the document. */
 
+import type * as z from "zod";
 import { release } from "../core/release.ts";
+import { jobPlanSchema } from "../jobs/commands/job-plan.ts";
 import type { Operation } from "../operations/operation.ts";
 import type { BodyName, ResponseBodies } from "./response-bodies.ts";
 import derived from "./response-schemas.json" with { type: "json" };
@@ -14,6 +16,11 @@ const description = [
   "The API on the agent's Unix socket. `x-permission` is the least permission that a route needs.",
   "A later release may add fields to any object of a response, and values to any of its enumerations.",
 ].join(" ");
+
+const schemas = {
+  ...derived,
+  JobPlan: { ...jsonSchemaOf(jobPlanSchema), description: "What a guest command would do." },
+};
 
 export function openApiDocument(routes: readonly Route[], commands: Commands): ResponseBodies["OpenApiDocument"] {
   const byPath = Map.groupBy(
@@ -29,16 +36,14 @@ export function openApiDocument(routes: readonly Route[], commands: Commands): R
     info: { title: "Berth agent", version: release, description },
     paths: Object.fromEntries(paths),
     components: {
-      schemas: { ...derived, ...commandResults(commands) },
+      schemas: { ...schemas, ...commandResults(commands) },
       responses: { Failure: { description: "A refusal or a failure.", content: contentOf("Failure") } },
     },
   };
 }
 
 function operationOf({ method, path, permission, summary, schema, responses, stream }: Route): object {
-  // zod marks immutable values as readOnly, which in OpenAPI forbids a client to send them.
-  const { $schema: _, ...input } =
-    schema?.toJSONSchema({ io: "input", override: ({ jsonSchema }) => void delete jsonSchema.readOnly }) ?? {};
+  const input = schema === undefined ? {} : jsonSchemaOf(schema);
   const inPath = (path.match(/[A-Z]+/) ?? []).map((name) => ({
     name: name.toLowerCase(),
     in: "path",
@@ -67,6 +72,16 @@ function operationOf({ method, path, permission, summary, schema, responses, str
   };
 }
 
+/** As input, an object that is not strict permits further fields. */
+function jsonSchemaOf(schema: z.ZodType): Schema {
+  // zod marks immutable values as readOnly, which in OpenAPI forbids a client to send them.
+  const { $schema: _, ...rest } = schema.toJSONSchema({
+    io: "input",
+    override: ({ jsonSchema }) => void delete jsonSchema.readOnly,
+  });
+  return rest;
+}
+
 function isNamed(body: Body): body is BodyName {
   return !body.startsWith("text/");
 }
@@ -76,7 +91,7 @@ function contentOf(body: Body): object {
 }
 
 function descriptionOf(body: Body): unknown {
-  return isNamed(body) ? (derived[body] as Schema).description : undefined;
+  return isNamed(body) ? (schemas[body] as Schema).description : undefined;
 }
 
 function reference(name: string): { readonly $ref: string } {

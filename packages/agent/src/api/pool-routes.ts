@@ -1,4 +1,8 @@
-import { fleetSettingSchema } from "@berth/runtime/config/fleet-settings";
+import { AgentError } from "@berth/runtime/agent-error";
+import { type FleetSetting, fleetSettingSchema, fleetValues } from "@berth/runtime/config/fleet-settings";
+import * as z from "zod";
+import { authoriseCallTo } from "../operations/check-request.ts";
+import { refuseExistingPool, requireSettingsSupport, requireUsablePool } from "../operations/setting-checks.ts";
 import { envelope } from "../status/items/envelope.ts";
 import { poolItems } from "../status/views/pools.ts";
 import { RefusedRequest } from "./api-failure.ts";
@@ -28,8 +32,14 @@ export const poolRoutes: readonly Route[] = [
     permission: "admin",
     summary: "the volumes of a pool; asks its storage",
     responses: { 200: "VolumeList" },
-    handle: async (context) =>
-      envelope("VolumeList", context.agent.snapshot().self, await servicesOf(context).pools.list(context.name)),
+    async handle(context) {
+      const { self, members } = context.agent.snapshot();
+      if (!members.members.some(({ hostId, hypervisor, role }) => hostId === self && hypervisor && role !== "observer"))
+        throw new AgentError("ELSEWHERE", `${self} is a witness or an observer, and opens no pool`, {
+          remedy: "Run it on a host that runs guests.",
+        });
+      return envelope("VolumeList", self, await servicesOf(context).pools.list(context.name));
+    },
   }),
   route({
     method: "POST",
@@ -38,15 +48,42 @@ export const poolRoutes: readonly Route[] = [
     summary: "each host's check of a pool that the fleet key has signed",
     schema: fleetSettingSchema,
     responses: { 200: "PoolCheckList" },
-    handle: async (context, setting) => ({ items: await servicesOf(context).pools.check(setting) }),
+    handle: async (context, setting) => ({ items: await checkPool(context, setting) }),
   }),
   route({
     method: "POST",
     path: "/v1/settings",
     permission: "admin",
     summary: "a setting that the fleet key has signed; returns the hosts that lack it so far",
-    schema: fleetSettingSchema,
+    schema: fleetSettingSchema.extend({
+      anyway: z.boolean().optional().describe("Adds a pool although some of its hosts cannot use it."),
+    }),
     responses: { 200: "SettingResult" },
-    handle: (context, setting) => ({ lacking: servicesOf(context).settings.put(setting) }),
+    async handle(context, { anyway = false, ...setting }) {
+      const { settings } = servicesOf(context);
+      settings.requireAuthentic(setting);
+      // A client repeats its request until all hosts have the setting.
+      if (settings.isNew(setting)) await checkSetting(context, setting, anyway);
+      return { lacking: settings.put(setting) };
+    },
   }),
 ];
+
+function checkPool(context: RouteContext, setting: FleetSetting) {
+  const snapshot = context.agent.snapshot();
+  for (const { member } of snapshot.peers) authoriseCallTo(member.hostId, snapshot);
+  return servicesOf(context).pools.check(setting);
+}
+
+async function checkSetting(context: RouteContext, setting: FleetSetting, anyway: boolean): Promise<void> {
+  const { agent } = context;
+  const { pools, problems } = fleetValues([setting]);
+  if (problems[0] !== undefined) throw new AgentError("USAGE", problems[0]);
+  requireSettingsSupport(agent.snapshot());
+  for (const [name, { pool }] of pools) {
+    refuseExistingPool(name, poolItems(agent.snapshot()));
+    requireUsablePool({ type: pool.type, source: `the pool ${name}` }, await checkPool(context, setting), anyway);
+    // Another client may have added the pool while the hosts were checking it.
+    if (servicesOf(context).settings.isNew(setting)) refuseExistingPool(name, poolItems(agent.snapshot()));
+  }
+}

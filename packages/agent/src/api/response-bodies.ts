@@ -8,7 +8,7 @@ import type { MemberDocument } from "@berth/p2p/member-document";
 import type { PeerFenceResponse } from "@berth/records/replicas/replica-keeper";
 import type { Attachment, ConsoleReply } from "../guests/console/console-calls.ts";
 import type { GuestCall, GuestDetails, Hardware, SnapshotItem } from "../guests/guest-calls.ts";
-import type { JobPlan } from "../jobs/commands/plan-job.ts";
+import type { JobPlan } from "../jobs/commands/job-plan.ts";
 import type { Stopped } from "../membership/stops.ts";
 import type { CallResponse, MoveItem, MovePlan } from "../migration/calls.ts";
 import type { Plan } from "../operations/check-request.ts";
@@ -19,11 +19,17 @@ import type { PortCheck } from "../status/health/port-monitor.ts";
 import type { Envelope, Unreachable } from "../status/items/envelope.ts";
 import type { HoldItem, HoldList, HoldTaken } from "../status/items/hold-items.ts";
 import type { JobItem, PushedPolicy } from "../status/items/job-items.ts";
+import type { OperationItem } from "../status/items/operation-items.ts";
 import type * as site from "../status/items/site-items.ts";
 import type * as status from "../status/items/status-items.ts";
 import type { GuestDescription, HostDescription, NetworkDescription } from "../status/views/describe.ts";
 import type { ApiFailure } from "./api-failure.ts";
 import type { HookVerdict } from "./running-agent.ts";
+
+interface Warned {
+  /** Why `"strict": true`, and so the `berth` command, would refuse the request. */
+  readonly warning?: string;
+}
 
 export interface ResponseBodies {
   StatusList: Envelope<status.StatusItem>;
@@ -49,13 +55,12 @@ export interface ResponseBodies {
   Policy: status.PolicyItem;
   MemberDocument: MemberDocument;
   /** What an operator command would do. It has the fields of that command's result, without `taken`. */
-  Plan: Plan;
+  Plan: Plan & Warned;
   /** What an accepted operator command does. `taken` is the command's `kind`. */
-  CommandResult: Plan & { readonly taken: Command["kind"] };
+  CommandResult: Plan & Warned & { readonly taken: Command["kind"] };
   HoldResult: HoldTaken;
   /** A guest command that is stored. It is over once `state` is `done`, `undone` or `failed`. */
   Job: JobItem;
-  /** What a guest command would do. */
   JobPlan: JobPlan;
   MovePlan: MovePlan;
   MoveList: CallResponse<"list">;
@@ -101,11 +106,12 @@ export interface ResponseBodies {
 
 export type BodyName = keyof ResponseBodies;
 
-/** Shapes that are not named here are described in place. */
-export interface Components extends ResponseBodies {
+/** Shapes that are not named here are described in place. `JobPlan` has a schema of its own, and is derived from that. */
+export interface Components extends Omit<ResponseBodies, "JobPlan"> {
   /** A host or hypervisor that could not be queried, so that its items are missing or outdated. */
   Unreachable: Unreachable;
   Status: status.StatusItem;
+  LongOperation: OperationItem;
   Finding: status.FindingItem;
   /** One copy of a guest, or the place where it should run. A guest in split brain has two items. */
   Guest: status.GuestItem;

@@ -6,11 +6,11 @@
 
 import * as z from "zod";
 import { type OperatorCall, operatorCalls } from "../migration/calls.ts";
-import { authoriseCallTo, type OperationRequest } from "../operations/check-request.ts";
-import { commandTable } from "../operations/command-table.ts";
+import { authoriseCallTo, isObserver, type OperationRequest } from "../operations/check-request.ts";
+import { commandTable, operationOf } from "../operations/command-table.ts";
 import { name, text } from "../operations/operation.ts";
 import { operateBody, ordersBody } from "../operations/request-schema.ts";
-import { signRequestSchema } from "../policy/rollout/sign-request.ts";
+import { requireTrialHost, signRequestSchema } from "../policy/rollout/sign-request.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { incidentItem, isIncident, timelineEntries } from "../status/incidents/incidents.ts";
 import { outages } from "../status/incidents/outages.ts";
@@ -36,8 +36,10 @@ import { jobRoutes } from "./job-routes.ts";
 import { assetNames, sendPage } from "./page/serve-page.ts";
 import { poolRoutes } from "./pool-routes.ts";
 import type { ResponseBodies } from "./response-bodies.ts";
+import { requireRoot, rootToken } from "./root-token.ts";
 import { type Body, JsonText, type Reply, type Route, type RouteContext, route } from "./route.ts";
 import { encodePlacementSnapshot, encodeSnapshot } from "./snapshot-wire.ts";
+import { strictRefusal } from "./strict-refusal.ts";
 import { knownName } from "./typed-name.ts";
 
 /** Maximum length of the domain XML that the hook sends, in characters. A real definition has a few thousand. */
@@ -248,10 +250,14 @@ export const routes: readonly Route[] = [
     "/v1/policy/sign",
     "For `berth policy push` without the fleet key: has a signer sign the policy, or only names the signer",
     { 200: "SigningResult" },
-    z.strictObject({ policy: signRequestSchema.optional() }),
-    ({ agent }, { policy }) => {
+    z.strictObject({ policy: signRequestSchema.optional(), policy_token: rootToken }),
+    async ({ agent }, { policy, policy_token }) => {
       if (agent.policySigning === undefined)
         throw new RefusedRequest(404, "NOT_FOUND", "this agent cannot ask a signer");
+      if (policy !== undefined) {
+        await requireRoot(agent, policy_token, "this request changes the policy");
+        requireTrialHost(policy.first, agent.snapshot().members);
+      }
       return agent.policySigning.request(policy);
     },
   ),
@@ -293,7 +299,8 @@ export const routes: readonly Route[] = [
     "For doctor: this host and its peers probe each other's ports",
     { 200: "PortCheck" },
     z.strictObject({}),
-    ({ agent }) => agent.checkPorts?.() ?? { checked_by: [], faults: [] },
+    // No peer responds to an observer's calls.
+    ({ agent }) => (isObserver(agent.snapshot()) ? undefined : agent.checkPorts?.()) ?? { checked_by: [], faults: [] },
   ),
   post(
     "/v1/checks/notify",
@@ -382,15 +389,18 @@ function nameOf(kind: DescribedKind, typed: string, snapshot: AgentSnapshot): st
 /** The whole command is logged, because some commands assert facts that Berth cannot verify. */
 async function operate(
   { agent, log, response }: RouteContext,
-  request: OperationRequest,
+  typed: OperationRequest,
 ): Promise<ResponseBodies["Plan" | "CommandResult"]> {
-  if (request.dry_run === true) return agent.operate(request);
+  const request = operationOf(typed.command).isAlwaysStrict ? { ...typed, strict: true } : typed;
+  const warning = strictRefusal(request, agent);
+  const execute = async () => ({ ...(await agent.operate(request)), ...(warning !== undefined && { warning }) });
+  if (request.dry_run === true) return execute();
   const { command, ...options } = request;
   const { kind, ...details } = command;
   const fields = { audit: true, command: kind, ...options, ...details };
   log.warn("OPERATOR_COMMAND", `operator command on the local socket: ${kind}`, fields);
   response.statusCode = 202;
-  return { taken: kind, ...(await agent.operate(request)) };
+  return { taken: kind, ...(await execute()) };
 }
 
 function moveRoute<Of extends Body>(call: OperatorCall, summary: string, body: Of, handle: Handler<object, Of>): Route {

@@ -96,10 +96,14 @@ export function requireJobQuorum(snapshot: AgentSnapshot): void {
     );
 }
 
+export function isObserver(snapshot: AgentSnapshot): boolean {
+  return reachabilityByHost(snapshot).get(snapshot.self)?.member?.role === "observer";
+}
+
 /** Peers drop an observer's calls without replying, so the caller would wait for its timeout. */
 export function authoriseCallTo(host: HostId, snapshot: AgentSnapshot): void {
   const { self } = snapshot;
-  if (host === self || reachabilityByHost(snapshot).get(self)?.member?.role !== "observer") return;
+  if (host === self || !isObserver(snapshot)) return;
   throw new AgentError("NOT_AUTHORISED", `${self} is an observer: it cannot send commands to other hosts`, {
     remedy: "run it on a host whose role is voter or member",
   });

@@ -1,8 +1,8 @@
-import type { HostId } from "@berth/claims";
+import { type HostId, isVoterCountAllowed, type Voter } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { type Reachability, reachabilityByHost } from "../status/views/reachability.ts";
-import { hasQuorum, refusal } from "./host-checks.ts";
+import { hasQuorum, refusal, requireHost } from "./host-checks.ts";
 
 /** For an `order` that the voters record and spread. */
 export function requireVoters(action: string, order: string, snapshot: AgentSnapshot): void {
@@ -16,6 +16,22 @@ export function requireVoters(action: string, order: string, snapshot: AgentSnap
     throw refusal(`${self} is a witness without a vote, and does not learn of a ${order}`, "run it on another host");
   if (!hasQuorum(snapshot))
     throw refusal(`${self} has no quorum, which has to record the ${order}`, "see `berth status`, or try another host");
+}
+
+/** The conditions of `berth fleet voters`. A voter that cannot vote would count against every quorum. */
+export function requireVoterSet(voters: readonly Voter[], snapshot: AgentSnapshot, ignoresRoles: boolean): void {
+  if (new Set(voters.map(({ host }) => host)).size !== voters.length || !isVoterCountAllowed(voters.length))
+    throw refusal("a fleet has 1, 3, 5 or 7 different voters: an even number tolerates no additional failure");
+  const current = snapshot.claims.config.voters;
+  for (const { host, voter } of voters) {
+    if (current.some((each) => each.host === host && each.voter === voter)) continue;
+    const { member, isReachable } = requireHost(host, snapshot);
+    if (member?.disk !== voter)
+      throw refusal(`${voter} is not the disk of ${host}`, "`berth fleet members -o wide` lists each host's disk.");
+    if (!ignoresRoles && member.role !== "voter")
+      throw refusal(`${host} has the role ${member.role}`, `Run \`berth fleet role ${host} voter\` first.`);
+    if (!isReachable) throw refusal(`${host} is unreachable, so it cannot become a voter`, "Start its agent first.");
+  }
 }
 
 /** A member that was never reached is ignored: its release is unknown, and it must ask the voters first. */

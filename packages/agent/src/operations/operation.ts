@@ -21,7 +21,7 @@ export const migrationOptions = {
 export interface Context {
   readonly snapshot: AgentSnapshot;
   readonly host: HostId;
-  /** Also refuses what is safe but pointless or disruptive. The CLI always sets this. */
+  /** Also refuses what is pointless or disruptive. The CLI always sets this; see also `isAlwaysStrict`. */
   readonly strict: boolean;
   readonly remote: boolean;
 }
@@ -71,6 +71,8 @@ export interface Operation<Schema extends z.ZodObject = z.ZodObject, Field exten
   readonly response?: readonly Field[];
   /** `remote`: other hosts may send the command. `dry-run`: it is only a check for the CLI. @default local only */
   readonly access?: "remote" | "dry-run";
+  /** Set if a strict check protects a guarantee, so that no client of the API may skip it. */
+  readonly isAlwaysStrict?: true;
   describe(command: z.infer<Schema>): string;
   /** Added to the audit entry's reason. */
   detail?(command: z.infer<Schema>): string | undefined;

@@ -65,6 +65,11 @@ export class SettingsService implements Service {
     return this.#peers().filter((host) => this.#reported.get(host)?.some(isThat) !== true);
   }
 
+  /** False if this host already has the setting, or a later one for its key. */
+  isNew({ secret: _, ...setting }: FleetSetting): boolean {
+    return supersedes(setting, this.#settings.get(setting.key));
+  }
+
   requireAuthentic(setting: FleetSetting): void {
     if (!isAuthentic(setting, this.#deps.membership.members))
       throw new AgentError("NOT_AUTHORISED", `the setting ${setting.key} is not signed with the fleet key`);

@@ -1,3 +1,4 @@
+import { refuseExistingPool, requireUsablePool } from "@berth/agent/operations/setting-checks";
 import type { VolumeItem } from "@berth/agent/status/items/site-items";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
@@ -81,21 +82,10 @@ async function add(name: string, source: string, options: AddOptions, session: S
   const { pool, key } = readPool(name, source, options, (text) => session.note(`warning: ${text}.`, "yellow"));
   const candidate = await signed(`pools.${name}`, pool, key, options, session);
   const client = await connect(options, session);
-  if ((await client.list("pools")).items.some((each) => each.name === name))
-    throw new CliError("REFUSED", `the fleet already has a pool ${name}`, {
-      remedy: `To change it, first run \`berth pool remove ${name}\`.`,
-    });
+  refuseExistingPool(name, (await client.list("pools")).items);
   const { items } = await client.checkPool(candidate);
-  const failed = items.filter(({ problem }) => problem !== null);
-  for (const { host, problem } of failed) session.note(`On ${host}: ${problem}`, "yellow");
-  if (failed.length > 0 && (options.anyway !== true || pool.type === "drbd" || failed.length === items.length))
-    throw new CliError(
-      "REFUSED",
-      `${failed.map(({ host }) => host).join(", ")} cannot use ${source}, so no pool was added`,
-      {
-        remedy: "Correct that, and repeat the command.",
-      },
-    );
+  requireUsablePool({ type: pool.type, source }, items, options.anyway === true);
+  for (const { host, problem } of items) if (problem !== null) session.note(`On ${host}: ${problem}`, "yellow");
   const complete =
     pool.type === "drbd" ? { ...pool, hosts: items.map(({ host, address }) => ({ host, address })) } : pool;
   await distribute(

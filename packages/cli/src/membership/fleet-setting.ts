@@ -1,3 +1,4 @@
+import { requireSettingsSupport } from "@berth/agent/operations/setting-checks";
 import type { FleetSetting } from "@berth/runtime/config/fleet-settings";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
@@ -33,21 +34,14 @@ export async function distribute(
   act: string,
   target: string,
   setting: FleetSetting,
-  options: SettingOptions,
+  options: SettingOptions & { readonly anyway?: true },
   session: Session,
 ): Promise<void> {
   const client = await connect(options, session);
-  const { self, peers } = await client.rollout();
-  const older = peers.flatMap(({ member, features }) =>
-    member.hostId !== self && member.role !== "observer" && features.length > 0 && !features.includes("fleet-settings")
-      ? member.hostId
-      : [],
-  );
-  if (older.length > 0)
-    throw new CliError("REFUSED", `the release on ${older.join(", ")} would ignore fleet settings`, {
-      remedy: "Upgrade Berth there first.",
-    });
-  let { lacking } = await client.putSetting(setting);
+  const rollout = await client.rollout();
+  const { self, peers } = rollout;
+  requireSettingsSupport(rollout);
+  let { lacking } = await client.putSetting({ ...setting, anyway: options.anyway === true });
   await recordDone(`${act} ${target.split("/")[1]}`, {}, options, session);
   const isAwaited = () => peers.some(({ member, state }) => state === "up" && lacking.includes(member.hostId));
   const poll = async (): Promise<Progress> => {

@@ -2,6 +2,7 @@ import { dirname } from "node:path";
 import { withCommandEdits } from "@berth/agent/policy/rollout/command-edits";
 import { newestDocument } from "@berth/agent/policy/rollout/policy-history";
 import { earlierPolicy, withdrawalOf } from "@berth/agent/policy/rollout/policy-push";
+import { requireTrialHost } from "@berth/agent/policy/rollout/sign-request";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { CliError } from "../core/cli-error.ts";
@@ -110,12 +111,5 @@ async function unchanged(document: PolicyDocument, invocation: Invocation, sessi
 async function requireHost(host: string | undefined, stateDir: string): Promise<void> {
   if (host === undefined) return;
   const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
-  const { members, fleet } = openFleetHome(stateDir).members;
-  const guestHosts = members
-    .filter(({ hypervisor, role }) => hypervisor && role !== "observer")
-    .map(({ hostId }) => hostId);
-  if (guestHosts.includes(host)) return;
-  throw new CliError("NOT_FOUND", `fleet ${fleet} has no host "${host}" that runs guests`, {
-    unknown: { word: host, known: guestHosts },
-  });
+  requireTrialHost(host, openFleetHome(stateDir).members);
 }

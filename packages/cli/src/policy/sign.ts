@@ -2,8 +2,10 @@ import { requireDeliverable, whyOutdated } from "@berth/agent/jobs/policy-edits/
 import { newestDocument, readDocument } from "@berth/agent/policy/rollout/policy-history";
 import { requirePusher } from "@berth/agent/policy/rollout/policy-push";
 import { type SignRequest, signRequested } from "@berth/agent/policy/rollout/sign-request";
+import { policyTokenPath } from "@berth/agent/store/jobs-path";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { AgentError } from "@berth/runtime/agent-error";
+import { readOrUndefined } from "@berth/runtime/state/read-text";
 import type { Command } from "commander";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
@@ -117,7 +119,8 @@ export async function sign(
 /** Waits until the signed policy has come back to this host, so that the next command builds on it. */
 async function signRemotely(request: SignRequest, options: SignOptions, session: Session): Promise<PolicyDocument> {
   const stateDir = await stateDirOf(options, session);
-  const { signer, number = 0 } = await (await connect(options, session)).signPolicy(request);
+  const token = readOrUndefined(policyTokenPath(stateDir));
+  const { signer, number = 0 } = await (await connect(options, session)).signPolicy(request, token);
   const poll = async (): Promise<Progress> => {
     const document = readDocument(stateDir, number);
     return document !== undefined && document.first === request.first

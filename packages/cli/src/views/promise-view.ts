@@ -1,4 +1,4 @@
-import { type EnvironmentPromise, formatBytes, formatPosition, hiddenSecret } from "@berth/model";
+import { type EnvironmentPromise, formatBytes, formatPosition, redact } from "@berth/model";
 import type { ListView } from "../output/list-view.ts";
 
 export const promiseView: ListView<EnvironmentPromise> = {
@@ -34,7 +34,7 @@ export const promiseView: ListView<EnvironmentPromise> = {
     bundle: promise.bundle,
     ...(promise.handle === undefined ? {} : { handle: promise.handle }),
     ...(promise.comment === undefined ? {} : { comment: promise.comment }),
-    meta: promise.meta.map((tag) => tag.replace(/(?<=\bcloud_(?:password|user_data)=).*/s, hiddenSecret)),
+    meta: promise.meta.map((tag) => redact(tag)),
     depends_on: promise.dependsOn,
     ...promise.position,
   }),

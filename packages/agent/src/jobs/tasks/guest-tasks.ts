@@ -19,7 +19,7 @@ import { listSnapshots, SnapshotCheck } from "./snapshot-integrity.ts";
 import { guestHosts, inspect, openImages, refusal, type TaskDependencies } from "./task-context.ts";
 
 /** The tasks that a client of release 0.3.0 starts itself, apart from the deletion of disks. */
-const tasksWithoutToken: readonly GuestTask["kind"][] = [
+const standaloneTasks: readonly GuestTask["kind"][] = [
   "grow-disk",
   "create-disk",
   "use-disk",
@@ -60,15 +60,15 @@ export class GuestTasks {
     });
   }
 
-  /** Sends a call of the API's client, which carries no token and therefore may not destroy data. */
+  /** Sends a call of the API's client. Only a job, with all its checks, may destroy data. */
   async call<Name extends GuestCall>(
     host: HostId,
     call: Name,
     request: CallRequest<Name>,
   ): Promise<CallResponse<Name>> {
     const kind = call === "startTask" ? (request as CallRequest<"startTask">).task.kind : undefined;
-    if (kind !== undefined && !tasksWithoutToken.includes(kind))
-      throw new AgentError("NOT_AUTHORISED", `the task ${kind} needs root's token, so only a job can perform it`, {
+    if (kind !== undefined && !standaloneTasks.includes(kind))
+      throw new AgentError("NOT_AUTHORISED", `the task ${kind} cannot be started alone: only a job can perform it`, {
         remedy: "Use the guest command, or POST /v1/jobs.",
       });
     return this.send(host, call, request);

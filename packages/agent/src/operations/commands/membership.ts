@@ -1,14 +1,18 @@
 import * as z from "zod";
 import { refuseHeld } from "../../membership/holds.ts";
 import { refuseUnderStandby } from "../../membership/standby-refusal.ts";
+import { requireVoterSet } from "../member-checks.ts";
 import { operation, voters } from "../operation.ts";
 
 export const changeVoters = operation({
   schema: z.strictObject({ kind: z.literal("change-voters"), voters, force: z.boolean().optional() }),
+  isAlwaysStrict: true,
   describe: ({ voters }) => `change-voters to ${voters.map(({ host }) => host).join(", ")}`,
   detail: ({ force }) => (force === true ? "forced" : undefined),
-  validate({ kind, voters, force }, { snapshot }) {
+  validate({ kind, voters, force }, { snapshot, strict }) {
     if (force !== true) refuseUnderStandby(snapshot.claims);
+    // A forced change follows a new member list at once, so this agent may not have read the new roles yet.
+    if (strict) requireVoterSet(voters, snapshot, force === true);
     return { steps: [{ kind, voters, ...(force === true && { force }) }] };
   },
 });

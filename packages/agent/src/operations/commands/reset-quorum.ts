@@ -3,6 +3,7 @@ import * as z from "zod";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
 import { reachabilityByHost } from "../../status/views/reachability.ts";
 import { deadOptions, refusal, requireNotHeld, requireUnreachable, unreachableHosts } from "../host-checks.ts";
+import { requireVoterSet } from "../member-checks.ts";
 import { name, operation, text, voters } from "../operation.ts";
 
 export const resetQuorum = operation({
@@ -13,6 +14,7 @@ export const resetQuorum = operation({
     operator: text,
     reason: text,
   }),
+  isAlwaysStrict: true,
   describe: ({ deadHosts }) => `reset-quorum without ${deadHosts.join(", ")}`,
   validate({ kind, voters, deadHosts, operator, reason }, context) {
     const { snapshot, strict, host: self } = context;
@@ -43,6 +45,7 @@ export const resetQuorum = operation({
         `${other} has already begun to reset the quorum; a second reset would split the fleet`,
         `Wait for it, or repeat the command on ${other}.`,
       );
+    if (strict && voters !== undefined) requireVoterSet(voters, snapshot, true);
     const age = { memberList: snapshot.members.number, wallClockMs: snapshot.wallClockMs };
     return {
       steps: [{ kind, voters: voters ?? [bootstrapVoter(deadHosts, snapshot)], deadHosts, operator, reason, age }],

@@ -1,5 +1,7 @@
+import type { MemberDocument } from "@berth/p2p/member-document";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { bundleCharsMax } from "@berth/p2p/schemas/policy-schema";
+import { closestWord } from "@berth/policy/closest-word";
 import { AgentError } from "@berth/runtime/agent-error";
 import { z } from "zod";
 import { appendAuditAsync } from "../../membership/audit-trail.ts";
@@ -21,6 +23,17 @@ export const signRequestSchema = z.object({
 });
 
 export type SignRequest = z.infer<typeof signRequestSchema>;
+
+/** No host would try a policy whose trial host runs no guests. @throws AgentError NOT_FOUND */
+export function requireTrialHost(host: string | undefined, { fleet, members }: MemberDocument): void {
+  const guestHosts = members.flatMap(({ hostId, hypervisor, role }) =>
+    hypervisor && role !== "observer" ? hostId : [],
+  );
+  if (host === undefined || guestHosts.includes(host)) return;
+  const near = closestWord(host, guestHosts);
+  const hint = near === undefined ? {} : { remedy: `Did you mean ${near}?` };
+  throw new AgentError("NOT_FOUND", `fleet ${fleet} has no host "${host}" that runs guests`, hint);
+}
 
 /** Signs and audits. @throws AgentError REFUSED if another policy was pushed in the meantime */
 export async function signRequested(

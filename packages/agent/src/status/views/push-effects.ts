@@ -1,5 +1,5 @@
 import type { HostId, PlacementSnapshot } from "@berth/claims";
-import { type EnvironmentPromise, isManagedType } from "@berth/model";
+import { type EnvironmentPromise, isManagedType, redactJson } from "@berth/model";
 import { placementKey } from "../../policy/placement-key.ts";
 import { promiseChanges } from "../../policy/rollout/promise-changes.ts";
 import type { GuestItem } from "../items/status-items.ts";
@@ -49,6 +49,11 @@ export function pushEffects(sources: PushSources): readonly PushEffect[] {
   return [...placed, ...unplacedEffects(sources, placed), ...definitionEffects(sources)];
 }
 
+/** The agent may have hidden the secrets of the policy in force, which must not count as a change. */
+function withoutSecrets(promises: readonly EnvironmentPromise[]): readonly EnvironmentPromise[] {
+  return JSON.parse(redactJson(JSON.stringify(promises)));
+}
+
 function definitionEffects({ first, next, before, current, guests }: PushSources): readonly PushEffect[] {
   return [...next].flatMap(([host, { promises }]) => {
     if (first !== undefined && host !== first) return [];
@@ -58,9 +63,10 @@ function definitionEffects({ first, next, before, current, guests }: PushSources
     const applied = promises.filter(
       ({ kind, name, action }) => kind === "guest" && running.has(name) && action.policy === "fix",
     );
-    const changes = promiseChanges(before.get(host)?.promises ?? current, applied).filter(
-      ({ isDefinition }) => isDefinition,
-    );
+    const evaluated = before.get(host)?.promises;
+    const changes = (
+      evaluated ? promiseChanges(evaluated, applied) : promiseChanges(withoutSecrets(current), withoutSecrets(applied))
+    ).filter(({ isDefinition }) => isDefinition);
     return [...Map.groupBy(changes, ({ name }) => name)].map(
       ([name, own]): PushEffect => ({
         kind: "guest",

@@ -1,0 +1,41 @@
+/** The checks of a change of the fleet's settings. The CLI makes them too, because older agents do not. */
+
+import { AgentError } from "@berth/runtime/agent-error";
+import type { PoolCheck } from "../pools/pool-service.ts";
+import type { RolloutSnapshot } from "../status/agent-snapshot.ts";
+
+/** @throws AgentError REFUSED */
+export function requireSettingsSupport({ self, peers }: RolloutSnapshot): void {
+  const older = peers.flatMap(({ member, features }) =>
+    member.hostId !== self && member.role !== "observer" && features.length > 0 && !features.includes("fleet-settings")
+      ? member.hostId
+      : [],
+  );
+  if (older.length > 0)
+    throw new AgentError("REFUSED", `the release on ${older.join(", ")} would ignore fleet settings`, {
+      remedy: "Upgrade Berth there first.",
+    });
+}
+
+/** @throws AgentError REFUSED */
+export function refuseExistingPool(name: string, pools: readonly { readonly name: string }[]): void {
+  if (pools.some((each) => each.name === name))
+    throw new AgentError("REFUSED", `the fleet already has a pool ${name}`, {
+      remedy: `To change it, first run \`berth pool remove ${name}\`.`,
+    });
+}
+
+/** `anyway` accepts a pool that only some hosts can use, except for DRBD, which needs both. @throws AgentError REFUSED */
+export function requireUsablePool(
+  { type, source }: { readonly type: string; readonly source: string },
+  checks: readonly PoolCheck[],
+  anyway: boolean,
+): void {
+  const failed = checks.filter(({ problem }) => problem !== null);
+  if (failed.length === 0 || (anyway && type !== "drbd" && failed.length < checks.length)) return;
+  const hosts = failed.map(({ host }) => host).join(", ");
+  const problems = failed.map(({ host, problem }) => `On ${host}: ${problem}.`).join(" ");
+  throw new AgentError("REFUSED", `${hosts} cannot use ${source}, so no pool was added`, {
+    remedy: `${problems} Correct that, and repeat the command.`,
+  });
+}
