@@ -49,6 +49,8 @@ export type AgentErrorCode =
   /** A guest command is ambiguous, or (POLICY_INVALID) would result in a policy with errors. */
   | "USAGE"
   | "POLICY_INVALID"
+  /** A field that the schema leaves to a later check is invalid. The API reports it like a failure of the schema. */
+  | "FIELD_INVALID"
   /** The command must be run on another host. */
   | "ELSEWHERE"
   /** The agent refuses this caller. */

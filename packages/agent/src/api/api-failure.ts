@@ -31,6 +31,7 @@ const statusOf: Partial<Record<AgentErrorCode, number>> = {
   OPERATION_INVALID: 409,
   REFUSED: 409,
   USAGE: 400,
+  FIELD_INVALID: 400,
   POLICY_INVALID: 409,
   ELSEWHERE: 409,
   AGENT_UNREACHABLE: 503,
@@ -42,7 +43,7 @@ export function failureOf(error: unknown): { readonly status: number; readonly f
   if (error instanceof AgentError) {
     const { code, remedy, condition } = error;
     const failure = {
-      code,
+      code: code === "FIELD_INVALID" ? "OPERATION_INVALID" : code,
       message: reasonOf(error),
       ...(remedy === undefined ? {} : { remedy }),
       ...(condition && { condition }),

@@ -42,7 +42,7 @@ export const newGuestFields = z.strictObject({
   image: literal
     .regex(/^\//, "must be an absolute path")
     .optional()
-    .describe("A cloud image, at this path on every host. Without one, the disk is empty."),
+    .describe("A cloud image. Without a pool, every host needs it at this path. Without an image, the disk is empty."),
   cpus: z.int().min(1).max(guestLimits.cpusMax),
   memoryMib: z.int().min(guestLimits.memoryMibMin).max(guestLimits.mibMax),
   diskMib: z.int().min(1).max(guestLimits.mibMax),

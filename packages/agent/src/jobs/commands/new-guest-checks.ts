@@ -20,12 +20,12 @@ import {
 } from "./link-checks.ts";
 import { askHosts, hostsLacking, requireOnHosts } from "./remote-guest.ts";
 
-/** @throws AgentError USAGE */
+/** @throws AgentError FIELD_INVALID */
 export function parseDevices({ devices = [] }: Pick<NewGuest, "devices">): readonly XmlElement[] {
   return devices.map((xml, index) => {
     const parse = parseXml(xml);
     if (parse.ok) return parse.root;
-    throw new AgentError("USAGE", `devices.${index} must be the XML of one device: ${parse.problem.message}`);
+    throw new AgentError("FIELD_INVALID", `command.definition.devices.${index}: ${parse.problem.message}`);
   });
 }
 

@@ -23,8 +23,8 @@ export const newGuest = commandRow({
 
 async function check(request: NewGuestRequest, { fleet, id, preview, readConfig }: CheckContext) {
   const { name, pool, image: path } = request;
+  parseDevices(request);
   const provisional = completeGuest(request, id, 0);
-  parseDevices(provisional);
   // A name that is taken explains more than its disk, which exists too.
   await preview({ kind: "new", guest: provisional });
   await refuseExisting(name, fleet);

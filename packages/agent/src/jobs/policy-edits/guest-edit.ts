@@ -49,7 +49,9 @@ export async function applyEdit(
       .append([guest], (appending) => newGuestPolicy({ ...edit.guest, tags }, appending))
       .catch((error: unknown) => {
         if (!(error instanceof UserDataError)) throw error;
-        throw new AgentError("USAGE", `userData ${error.message}`, { remedy: error.remedy });
+        throw new AgentError("FIELD_INVALID", `command.definition.userData: ${error.message}`, {
+          remedy: error.remedy,
+        });
       });
   }
   if (edit.kind === "clone") {
