@@ -160,11 +160,15 @@ test.each([
   [192376390, "a host whose copy of a job was damaged ended that job's pause"],
   [192376428, "a second host withdrew a job with the same id, which ended the first host's pause"],
   [192376511, "a second host withdrew a job with the same id, which left the first host's step half done"],
-  [78916657, "the oracle ignored the memory that a plan reserves for a guest that cannot start"],
+  [78916657, "a plan reserved memory for a guest that its last host could not start"],
   [78916635, "the oracle expected a host without free memory to replace a suspended manual copy"],
   [78917460, "the oracle expected a job to resume the copy of a silent host in gossip mode"],
   [78918692, "the oracle expected jobs to end although a damaged file and a lost host had left no majority"],
   [738819508, "after a quorum reset, a lost claim outranked the new owner's, which then recorded nothing"],
 ])("the guarantees hold for mixed seed %i with standbys, memory and jobs (regression: %s)", (seed) => {
   expectNoViolation(seed, { mixed: true });
+});
+
+test("a guest that was handed to a host without enough memory does not keep a smaller one from starting there", () => {
+  expectNoViolation(754855915, { mixed: true, resets: true });
 });

@@ -5,7 +5,7 @@ import { reservedMs } from "../../claimant/on-prepare-reply.ts";
 import { settleMs } from "../../gossip/startup-barrier.ts";
 import type { Obstacle } from "../../placement/obstacles.ts";
 import { setClaim } from "../claim-change.ts";
-import { type ControllerContext, freeSlots, memoryLeftKib, memoryUnusedKib } from "../context.ts";
+import { type ControllerContext, freeSlots } from "../context.ts";
 import { holdReason } from "../orders/held-guests.ts";
 import { endAvoidance } from "../state/candidacy.ts";
 import { noteSilenceCheck } from "../state/known-claim.ts";
@@ -17,7 +17,7 @@ import { silenceDueMs, verifyClaim, verifyDueMs } from "./claim-verification.ts"
 import { freshMs, isFresh, runsElsewhere } from "./copies.ts";
 import { awaitsReport } from "./first-claim.ts";
 import { awaitsPinnedOwner } from "./pinned-elsewhere.ts";
-import { isOwnTurn, noteOccupied } from "./planning.ts";
+import { fitsWithoutPlan, isOwnTurn, noteOccupied } from "./planning.ts";
 import { excludes, obstacleOn, ownObstacle } from "./readiness.ts";
 import { awaitsRenamedCopy } from "./renamed-copies.ts";
 import { poolWait } from "./shared-pools.ts";
@@ -114,11 +114,8 @@ function isDue(context: ControllerContext, g: GuestState, promise: PromisedGuest
   return false;
 }
 
-/** For a guest that needs no plan: one requested by an operator, handed to this host, or previously its own. */
-function hasMemory(context: ControllerContext, g: GuestState, { memoryKib }: PromisedGuest, now: Now): boolean {
-  // A guest that ran here may return even if memory is overcommitted, because it was before too.
-  const leftKib = g.known?.owner === context.self ? memoryUnusedKib(context.here) : memoryLeftKib(context.here);
-  if (g.claimRequested || context.rules.fitsOwnBooks(leftKib, memoryKib)) return true;
+function hasMemory(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+  if (fitsWithoutPlan(context, g, promise)) return true;
   setPhase(g, "idle", "not enough memory here", "MEMORY_SHORT");
   context.wakeGuest(g, now.bootMs + memoryPollMs);
   return false;

@@ -11,7 +11,7 @@ import type { HostId, PromisedGuest } from "../../base/types.ts";
 import { decodeHostAdvert } from "../../formats/host-adverts.ts";
 import { type Placement, plan } from "../../placement/plan.ts";
 import { shutdownMsOf } from "../actions.ts";
-import { type ControllerContext, memoryLeftKib } from "../context.ts";
+import { type ControllerContext, memoryLeftKib, memoryUnusedKib } from "../context.ts";
 import { isClosed, noteTakenElsewhere } from "../leaving/drain-terms.ts";
 import { requestRelease } from "../state/departure.ts";
 import { type Reason, setPhase } from "../state/phase.ts";
@@ -34,6 +34,7 @@ import {
   type GuestLocation,
   withoutPendingClaims,
 } from "./placement-input.ts";
+import { excludes, obstacleOn } from "./readiness.ts";
 
 /** A plan's validity grows with its guests: many claims take a while, and competing claims only slow them down. */
 const planValidMs = 1_000;
@@ -186,6 +187,13 @@ function avoided(context: ControllerContext, g: GuestState, now: Now): readonly 
   return hosts;
 }
 
+/** For a guest that needs no plan: one requested by an operator, handed to this host, or previously its own. */
+export function fitsWithoutPlan(context: ControllerContext, g: GuestState, { memoryKib }: PromisedGuest): boolean {
+  // A guest that ran here may return even if memory is overcommitted, because it was before too.
+  const leftKib = g.known?.owner === context.self ? memoryUnusedKib(context.here) : memoryLeftKib(context.here);
+  return g.claimRequested || context.rules.fitsOwnBooks(leftKib, memoryKib);
+}
+
 /** Returns where the guest will be once planned and running moves have completed. */
 export function expectedLocation(context: ControllerContext, g: GuestState, now: Now): GuestLocation {
   const current = currentLocation(context, g);
@@ -195,5 +203,21 @@ export function expectedLocation(context: ControllerContext, g: GuestState, now:
       : undefined;
   const handedTo = g.vacancy === undefined && g.known?.owner === null ? g.known.next : undefined;
   const host = g.action?.kind === "move" ? g.action.to : (g.vacancy?.planned?.host ?? destination ?? handedTo);
-  return host === undefined || host === current.host ? current : { host, isExpected: true };
+  const location = host === undefined || host === current.host ? current : { host, isExpected: true };
+  return location.host !== null && isStuckOn(context, g, location.host) ? { host: null } : location;
+}
+
+/**
+ * Whether the guest is off and left to a host that cannot start it: its last owner, or the one named in its release.
+ * That may last indefinitely, so its memory is not set aside there.
+ */
+function isStuckOn(context: ControllerContext, g: GuestState, host: HostId): boolean {
+  const { self, gossip, holder, rules } = context;
+  const { known, promise } = g;
+  if (known === undefined || promise === undefined || g.counted.load > 0) return false;
+  const presentInc = host === self ? holder.identity.inc : (gossip.store.hosts.get(host)?.inc ?? 0);
+  const isLastOwner = known.owner === host && known.run.pin === undefined && rules.isOutlived(known, presentInc);
+  if (!isLastOwner && !(host === self && known.next === self)) return false;
+  if (excludes(obstacleOn(context, host, g.guest))) return true;
+  return host === self && g.vacancy === undefined && !fitsWithoutPlan(context, g, promise);
 }
