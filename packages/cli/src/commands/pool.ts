@@ -28,7 +28,7 @@ export function define(command: Command, session: Session): void {
     .argument("<source>", "dir:PATH, rbd:POOL or drbd:VOLUME-GROUP")
     .option("--hosts <hosts>", "drbd: the two hosts, as h1,h2 or with the addresses of a link, as h1=192.0.2.1", listed)
     .option("--monitors <addresses>", "rbd: the monitors, as in mon_host of ceph.conf (default: that file's)", listed)
-    .option("--user <name>", "rbd: Ceph's user (default: that of the keyring, or libvirt)")
+    .option("--user <name>", "rbd: Ceph's user; a keyring can name it instead (default: libvirt)")
     .option("--key-file <file>", "rbd: that user's key, as `ceph auth get-key` prints it, or a keyring")
     .option("--anyway", "dir and rbd: add it although some hosts cannot use it")
     .action((name: string, source: string, options: AddOptions) => add(name, source, options, session));
