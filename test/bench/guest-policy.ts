@@ -2,7 +2,7 @@ import { hash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { importedPolicy } from "@berth/agent/converge/imported-policy";
-import { fleetPolicy } from "../../packages/agent/test/dead-man/fleet-policy.ts";
+import { fleetPolicy } from "../../packages/agent/test/policy/fleet-policy.ts";
 import { ordinaryClock } from "../support/fleet/ordinary-guest.ts";
 
 const template = readFileSync(

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { fleetPolicy } from "../../packages/agent/test/dead-man/fleet-policy.ts";
+import { fleetPolicy } from "../../packages/agent/test/policy/fleet-policy.ts";
 import { launcherIn } from "../support/launcher.ts";
 import { startLibvirtd } from "../support/libvirtd.ts";
 import { installReleasedCheckout } from "../support/released-checkout.ts";

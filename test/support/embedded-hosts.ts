@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { HostDaemons, roles } from "@berth/sandbox/host-daemons";
 import { afterAll, expect } from "vitest";
-import { fleetPolicy } from "../../packages/agent/test/dead-man/fleet-policy.ts";
+import { fleetPolicy } from "../../packages/agent/test/policy/fleet-policy.ts";
 import { ownLoopback } from "./loopback.ts";
 
 export const thisCheckout = fileURLToPath(new URL("../..", import.meta.url));

@@ -2,8 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { fleetPolicy as hostPolicy } from "../../../packages/agent/test/dead-man/fleet-policy.ts";
 import { openFixture } from "../../../packages/agent/test/guests/definitions/definition-fixture.ts";
+import { fleetPolicy as hostPolicy } from "../../../packages/agent/test/policy/fleet-policy.ts";
 import { Fleet } from "../../support/fleet/fleet.ts";
 import { launcher } from "../../support/fleet/fleet-host.ts";
 import { fleetPolicy } from "../../support/fleet/fleet-policy.ts";

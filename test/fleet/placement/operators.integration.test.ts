@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { builtGuest } from "../../../packages/agent/test/daemon/daemon-guests.ts";
-import { fleetPolicy } from "../../../packages/agent/test/dead-man/fleet-policy.ts";
+import { fleetPolicy } from "../../../packages/agent/test/policy/fleet-policy.ts";
 import { typingFleet } from "../../support/fleet/cli-fleet.ts";
 
 const tagged = (name: string, tag: string, more = {}) => builtGuest(name, { extra: { meta: `{ "${tag}" }`, ...more } });

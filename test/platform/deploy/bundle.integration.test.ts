@@ -17,8 +17,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { fleetPolicy } from "../../../packages/agent/test/dead-man/fleet-policy.ts";
 import { startCloud } from "../../../packages/agent/test/drivers/cloud/cloud-standin.ts";
+import { fleetPolicy } from "../../../packages/agent/test/policy/fleet-policy.ts";
 import { suiteDirectory } from "../../support/test-directory.ts";
 
 const checkout = fileURLToPath(new URL("../../..", import.meta.url));

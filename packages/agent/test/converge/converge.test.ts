@@ -9,8 +9,8 @@ import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { BerthHost, type ConvergeOptions } from "../../src/converge/converge.ts";
 import type { PassEvent } from "../../src/converge/pass-event.ts";
 import type { PassReport } from "../../src/converge/pass-report.ts";
-import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
 import { expectQuiet } from "../drivers/state-matrix.ts";
+import { fleetPolicy, type GuestLine } from "../policy/fleet-policy.ts";
 
 let directory: string;
 let config: BerthConfig;

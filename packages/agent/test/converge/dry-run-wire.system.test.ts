@@ -7,7 +7,7 @@ import { type RecordingProxy, startRecordingProxy } from "../../../../test/suppo
 import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
 import { BerthHost } from "../../src/converge/converge.ts";
-import { fleetPolicy } from "../dead-man/fleet-policy.ts";
+import { fleetPolicy } from "../policy/fleet-policy.ts";
 
 /** RPC procedures that change nothing. Source: libvirt's `src/remote/remote_protocol.x`, numbers and `@acl`. */
 const readingProcedures: Readonly<Record<number, string>> = {

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { builtGuest } from "../daemon/daemon-guests.ts";
-import type { GuestLine } from "../dead-man/fleet-policy.ts";
+import type { GuestLine } from "../policy/fleet-policy.ts";
 import { PassFixture } from "./pass-fixture.ts";
 
 const disk = "/var/lib/libvirt/images/web1.qcow2";

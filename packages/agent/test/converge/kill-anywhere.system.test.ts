@@ -15,7 +15,7 @@ import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
 import { BerthHost } from "../../src/converge/converge.ts";
 import type { PassReport } from "../../src/converge/pass-report.ts";
-import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
+import { fleetPolicy, type GuestLine } from "../policy/fleet-policy.ts";
 
 const seed = Number(process.env.BERTH_KILL_SEED ?? Date.now() % 1_000_000);
 const childScript = new URL("./converge-process.ts", import.meta.url).pathname;

@@ -14,7 +14,7 @@ import type { PromiseReport } from "../../src/converge/pass-report.ts";
 import { PolicyState } from "../../src/core/current-policy.ts";
 import { DomainState } from "../../src/core/observed-domains.ts";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
-import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
+import { fleetPolicy, type GuestLine } from "../policy/fleet-policy.ts";
 
 /** Unlike libvirt, the embedded hypervisor does not count the interfaces on a network, so the test sets the count. */
 class CountingHypervisor extends EmbeddedHypervisor {

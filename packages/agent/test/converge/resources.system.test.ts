@@ -6,8 +6,8 @@ import { type PrivateLibvirtd, startLibvirtd } from "../../../../test/support/li
 import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
 import { BerthHost } from "../../src/converge/converge.ts";
-import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
 import { expectQuiet } from "../drivers/state-matrix.ts";
+import { fleetPolicy, type GuestLine } from "../policy/fleet-policy.ts";
 
 const images = "/var/lib/libvirt/images";
 let libvirtd: PrivateLibvirtd;

@@ -1,4 +1,4 @@
-import type { GuestLine } from "../dead-man/fleet-policy.ts";
+import type { GuestLine } from "../policy/fleet-policy.ts";
 
 /** A guest that every host can define from its promise. */
 export function builtGuest(name: string, extra: Partial<GuestLine> = {}): GuestLine {

@@ -5,7 +5,7 @@ import { StateStore } from "@berth/drivers/embedded/index";
 import { AgentError } from "@berth/runtime/agent-error";
 import { expect, test } from "vitest";
 import { statusItem } from "../../src/status/views/status-item.ts";
-import { fleetPolicy } from "../dead-man/fleet-policy.ts";
+import { fleetPolicy } from "../policy/fleet-policy.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest } from "./daemon-guests.ts";
 

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { profiles } from "@berth/claims";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { fleetPolicy } from "../dead-man/fleet-policy.ts";
+import { fleetPolicy } from "../policy/fleet-policy.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest, predefinedGuest } from "./daemon-guests.ts";
 

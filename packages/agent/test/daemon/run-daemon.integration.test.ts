@@ -8,7 +8,7 @@ import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { agentClient } from "../../src/api/client.ts";
 import { createFleet, openFleetHome } from "../../src/membership/fleet-home.ts";
-import { fleetPolicy } from "../dead-man/fleet-policy.ts";
+import { fleetPolicy } from "../policy/fleet-policy.ts";
 import { builtGuest } from "./daemon-guests.ts";
 
 const main = fileURLToPath(new URL("daemon-process.ts", import.meta.url));

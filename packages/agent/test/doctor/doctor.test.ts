@@ -11,7 +11,7 @@ import { sharesInUnits } from "../../src/doctor/berth-checks.ts";
 import { examine } from "../../src/doctor/examine.ts";
 import type { CheckedHost } from "../../src/doctor/host-check.ts";
 import { storageOf } from "../../src/doctor/protection.ts";
-import { fleetPolicy } from "../dead-man/fleet-policy.ts";
+import { fleetPolicy } from "../policy/fleet-policy.ts";
 
 type Change = Partial<Pick<CheckedHost, "hostname" | "isMember">> & {
   readonly listen?: string;

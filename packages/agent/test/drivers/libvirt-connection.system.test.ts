@@ -9,7 +9,7 @@ import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
 import { BerthHost } from "../../src/converge/converge.ts";
 import { hostClasses } from "../../src/policy/policy-load.ts";
-import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
+import { fleetPolicy, type GuestLine } from "../policy/fleet-policy.ts";
 import { expectQuiet } from "./state-matrix.ts";
 
 let directory: string;

@@ -19,7 +19,7 @@ import { inWords } from "../../../../test/support/drivers/domain-words.ts";
 import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { BerthHost } from "../../src/converge/converge.ts";
 import type { PassReport } from "../../src/converge/pass-report.ts";
-import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
+import { fleetPolicy, type GuestLine } from "../policy/fleet-policy.ts";
 import {
   type AttributeSupport,
   type AttributeTrial,

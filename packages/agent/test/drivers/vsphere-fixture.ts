@@ -8,7 +8,7 @@ import { startRelay, type VsphereRelay } from "../../../../test/support/vsphere/
 import { type SimulatedVsphere, startVsphere } from "../../../../test/support/vsphere/start.ts";
 import { BerthHost } from "../../src/converge/converge.ts";
 import type { PassReport } from "../../src/converge/pass-report.ts";
-import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
+import { fleetPolicy, type GuestLine } from "../policy/fleet-policy.ts";
 
 export class VsphereFixture {
   readonly vsphere: SimulatedVsphere;

@@ -9,7 +9,7 @@ import { readTarget } from "@berth/drivers/esx/vsphere-target";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type SimulatedVsphere, startVsphere } from "../../../../test/support/vsphere/start.ts";
 import { DaemonFleet } from "../daemon/daemon-fleet.ts";
-import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
+import { fleetPolicy, type GuestLine } from "../policy/fleet-policy.ts";
 
 /** Opens the real vSphere driver for `esx:` URIs, and the embedded hypervisor for the hosts' own guests. */
 const open: HypervisorOpener = async (uri, { stateDir }) =>

@@ -15,7 +15,7 @@ import {
   replaceProperty,
   withConnectionState,
 } from "../../../../test/support/vsphere/relay.ts";
-import type { GuestLine } from "../dead-man/fleet-policy.ts";
+import type { GuestLine } from "../policy/fleet-policy.ts";
 import { expectQuiet } from "./state-matrix.ts";
 import { machine, VsphereFixture } from "./vsphere-fixture.ts";
 

@@ -7,7 +7,7 @@ import { changedGuests } from "../../src/policy/changed-guests.ts";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
 import { PolicyMemo } from "../../src/policy/policy-memo.ts";
 import { promisedMemoryKib } from "../../src/policy/promised-definition.ts";
-import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
+import { fleetPolicy, type GuestLine } from "./fleet-policy.ts";
 
 const guest = (name: string, memory = 65536, type = "test") => ({
   name,

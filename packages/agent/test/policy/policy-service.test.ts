@@ -11,7 +11,7 @@ import { HostHypervisors } from "../../src/guests/host-hypervisors.ts";
 import { knownTypesPath } from "../../src/guests/known-types.ts";
 import { promisedGuestsPath, readPromisedGuests, writePromisedGuests } from "../../src/store/promised-guests-file.ts";
 import { hostContext } from "../core/host-context.ts";
-import { fleetPolicy } from "../dead-man/fleet-policy.ts";
+import { fleetPolicy } from "./fleet-policy.ts";
 
 let directory = "";
 beforeEach(() => {

@@ -7,7 +7,7 @@ import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { editInWorker } from "../../src/jobs/policy-edits/edit-worker.ts";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
 import { keepThread, takeThread } from "../../src/policy/policy-worker.ts";
-import { fleetPolicy } from "../dead-man/fleet-policy.ts";
+import { fleetPolicy } from "./fleet-policy.ts";
 
 const settings = { heapMib: 64, priority: getPriority() };
 

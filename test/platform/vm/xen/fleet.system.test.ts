@@ -7,7 +7,7 @@ import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from "vitest";
-import { fleetPolicy } from "../../../../packages/agent/test/dead-man/fleet-policy.ts";
+import { fleetPolicy } from "../../../../packages/agent/test/policy/fleet-policy.ts";
 import { launcher } from "../../../support/launcher.ts";
 import type { Machine } from "../machine.ts";
 import { describeXen } from "./suite.ts";

@@ -7,7 +7,7 @@ import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { copyText, guestItems } from "../../../src/status/views/fleet-guests.ts";
 import { DaemonFleet, type DaemonFleetInit } from "../../daemon/daemon-fleet.ts";
-import { fleetPolicy, type GuestLine } from "../../dead-man/fleet-policy.ts";
+import { fleetPolicy, type GuestLine } from "../../policy/fleet-policy.ts";
 import { type CloudStandin, startCloud } from "./cloud-standin.ts";
 
 const resources = { env_baseline: "ami-01234560", env_cpus: "2", env_memory: "1048576" };

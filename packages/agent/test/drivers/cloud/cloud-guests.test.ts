@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { testDirectory } from "../../../../../test/support/test-directory.ts";
 import { BerthHost } from "../../../src/converge/converge.ts";
 import type { PassReport } from "../../../src/converge/pass-report.ts";
-import { fleetPolicy, type GuestLine } from "../../dead-man/fleet-policy.ts";
+import { fleetPolicy, type GuestLine } from "../../policy/fleet-policy.ts";
 import type { AccountTiming } from "./cloud-account.ts";
 import { type CloudStandin, startCloud } from "./cloud-standin.ts";
 

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "v
 import { stepOf } from "../../../../../test/support/drivers/contract-host.ts";
 import { testDirectory } from "../../../../../test/support/test-directory.ts";
 import { BerthHost } from "../../../src/converge/converge.ts";
-import { fleetPolicy } from "../../dead-man/fleet-policy.ts";
+import { fleetPolicy } from "../../policy/fleet-policy.ts";
 import { type AccountInstance, Refusal } from "./cloud-account.ts";
 import { uefiImage } from "./cloud-catalog.ts";
 import { type CloudStandin, startCloud } from "./cloud-standin.ts";

@@ -5,7 +5,7 @@ import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { testDirectory } from "../../../../../test/support/test-directory.ts";
 import { BerthHost } from "../../../src/converge/converge.ts";
-import { fleetPolicy } from "../../dead-man/fleet-policy.ts";
+import { fleetPolicy } from "../../policy/fleet-policy.ts";
 import { describeHypervisorContract } from "../hypervisor-contract.ts";
 import { type Moto, motoHost, startMoto } from "./moto-host.ts";
 

@@ -9,7 +9,7 @@ import type { PrivateLibvirtd } from "../../../../../test/support/libvirtd.ts";
 import { tinyGuestType, tinyRomFile } from "../../../../../test/support/tiny-guest.ts";
 import type { BerthHost } from "../../../src/converge/converge.ts";
 import type { PassReport } from "../../../src/converge/pass-report.ts";
-import { fleetPolicy, type GuestLine } from "../../dead-man/fleet-policy.ts";
+import { fleetPolicy, type GuestLine } from "../../policy/fleet-policy.ts";
 import { deviceCorpus, networkCorpus, osCorpus, topCorpus } from "./definition-corpus.ts";
 import { type DefinitionFixture, openFixture } from "./definition-fixture.ts";
 

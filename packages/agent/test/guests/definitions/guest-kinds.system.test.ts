@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd, startLimitingLibvirtd } from "../../../../../test/support/libvirtd.ts";
 import { tinyGuestXml } from "../../../../../test/support/tiny-guest.ts";
 import type { BerthHost } from "../../../src/converge/converge.ts";
-import { fleetPolicy } from "../../dead-man/fleet-policy.ts";
+import { fleetPolicy } from "../../policy/fleet-policy.ts";
 import { type DefinitionFixture, openFixture } from "./definition-fixture.ts";
 
 const hasCgroups = existsSync("/sys/fs/cgroup/freezer");
