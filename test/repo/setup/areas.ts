@@ -104,6 +104,11 @@ export const areas: Readonly<Record<string, Area>> = {
     suites: ["lifetime"],
     gate: ["test/lifetime/fixed-sequence.system.test.ts"],
   },
+  API: {
+    sources: inAgent("api", "operations", "status/items"),
+    suites: ["integration"],
+    gate: ["packages/agent/test/api/{api-contract,generated-client}.integration.test.ts"],
+  },
   site: {
     sources: [...inAgent("notify"), "packages/cli/src/maintenance/", "packages/cli/src/shutdown/", "deploy/examples/"],
     suites: ["site"],
