@@ -77,13 +77,14 @@ function checkPool(context: RouteContext, setting: FleetSetting) {
 
 async function checkSetting(context: RouteContext, setting: FleetSetting, anyway: boolean): Promise<void> {
   const { agent } = context;
-  const { pools, problems } = fleetValues([setting]);
-  if (problems[0] !== undefined) throw new AgentError("USAGE", problems[0]);
   requireSettingsSupport(agent.snapshot());
-  for (const [name, { pool }] of pools) {
-    refuseExistingPool(name, poolItems(agent.snapshot()));
-    requireUsablePool({ type: pool.type, source: `the pool ${name}` }, await checkPool(context, setting), anyway);
-    // Another client may have added the pool while the hosts were checking it.
-    if (servicesOf(context).settings.isNew(setting)) refuseExistingPool(name, poolItems(agent.snapshot()));
-  }
+  const name = /^pools\.(.*)/s.exec(setting.key)?.[1];
+  if (name === undefined || setting.value === "null") return;
+  refuseExistingPool(name, poolItems(agent.snapshot()));
+  // A value that this release cannot read may come from a later one. Hosts pass it on and log a warning.
+  const { pool } = fleetValues([setting]).pools.get(name) ?? {};
+  if (pool === undefined) return;
+  requireUsablePool({ type: pool.type, source: `the pool ${name}` }, await checkPool(context, setting), anyway);
+  // Another client may have added the pool while the hosts were checking it.
+  if (servicesOf(context).settings.isNew(setting)) refuseExistingPool(name, poolItems(agent.snapshot()));
 }
