@@ -32,4 +32,5 @@ test("a guest that is pinned to a removed host, and its disks, are deleted only 
   expect(await deleted).toMatchObject({ code: 0 });
   expect(await deletedWithoutDisks).toMatchObject({ code: 0 });
   expect(await sh("ls shared")).not.toContain("db");
+  expect(await berth(fleet().host("h1"), "delete db --disks --yes")).toMatchObject({ code: 0 });
 });

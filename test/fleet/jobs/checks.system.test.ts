@@ -83,20 +83,23 @@ test("a size with a plus adds to the present one", async () => {
 });
 
 test("a detach that the guest has ignored can be repeated, or taken back", async () => {
-  const detach = { kind: "detach", guest: "g1", device: { kind: "disk", name: "vdb" } } as const;
-  const host = site.owner;
-  const isPending = async () => "next_start" in ((await site.agent().details("g1")).items[0] ?? {});
+  const detach = { kind: "detach", guest: "first", device: { kind: "disk", name: "vdb" } } as const;
+  await expect.poll(async () => (await site.locate("first")).state, soon).toBe("running");
+  const { host = site.owner } = await site.locate("first");
+  const isPending = async () => "next_start" in ((await site.agent().details("first")).items[0] ?? {});
   // QEMU asks for a removal by setting bit 1 of ACPI's event register, which is cleared by writing that bit.
-  const isAsked = async () => (Number((await monitor(host.libvirtd, "g1", "i /b 0xafe0")).split("= ")[1]) & 2) !== 0;
-  const clear = () => monitor(host.libvirtd, "g1", "o /b 0xafe0 2");
-  await site.berth("attach g1 --disk 1M", site.signer);
-  for (const log of [[{ unchanged: false }], [expect.stringContaining("g1 is asked again")]]) {
+  const isAsked = async () => (Number((await monitor(host.libvirtd, "first", "i /b 0x620")).split("= ")[1]) & 2) !== 0;
+  const clear = () => monitor(host.libvirtd, "first", "o /b 0x620 2");
+  // The register reads as all ones until the firmware has set it up.
+  await expect.poll(isAsked, soon).toBe(false);
+  await site.berth("attach first --disk 1M", site.signer);
+  for (const log of [[{ unchanged: false }], [expect.stringContaining("first is asked again")]]) {
     await clear();
     expect(await isAsked()).toBe(false);
     expect(await run(detach)).toMatchObject({ state: "done", log });
     await expect.poll(isAsked, soon).toBe(true);
     await expect.poll(isPending, soon).toBe(true);
   }
-  await site.berth(`attach g1 --disk ${nasPath}/g1-vdb.qcow2`, site.signer);
+  await site.berth(`attach first --disk ${nasPath}/first-vdb.qcow2`, site.signer);
   await expect.poll(isPending, soon).toBe(false);
 });

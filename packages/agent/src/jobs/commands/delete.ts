@@ -57,12 +57,14 @@ async function hostOfDisks(name: string, defining: readonly string[], fleet: Fle
   const { answers } = await findKeptDisks(name, fleet);
   const { up, away } = await guestHosts(fleet);
   const keeper = answers.find(({ recorded }) => recorded.length > 0)?.host;
+  const isRemoved = (host: string) => ![...up, ...away].includes(host);
   // A reinstalled host gets no record of a guest that is no longer promised.
   const isLost = (host: string) =>
-    ![...up, ...away].includes(host) || answers.some((each) => each.host === host && each.hasRecord === false);
+    isRemoved(host) || answers.some((each) => each.host === host && each.hasRecord === false);
   try {
     const last = await RemoteGuest.find(name, fleet);
-    return keeper !== undefined && isLost(last.host) ? new RemoteGuest(name, keeper, fleet) : last;
+    if (keeper !== undefined && isLost(last.host)) return new RemoteGuest(name, keeper, fleet);
+    return isRemoved(last.host) ? new RemoteGuest(name, (await fleet.snapshot()).self, fleet) : last;
   } catch (error) {
     if (defining.length > 0 || !(error instanceof AgentError)) throw error;
     if (keeper !== undefined) return new RemoteGuest(name, keeper, fleet);
