@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { signSetting } from "@berth/agent/settings/signed-setting";
 import { expect, test } from "vitest";
 import { ApiContract, type Call, exchange } from "../../../packages/agent/test/api/api-contract.ts";
@@ -78,11 +79,20 @@ test("access to the socket is not enough to delete a volume", async () => {
   const command = { kind: "delete-volume", pool: "one", guest: stray } as const;
   await expect(agent().jobs.submit({ command })).rejects.toMatchObject({ code: "NOT_AUTHORISED" });
   const request = { guest: stray, task: { kind: "delete-volumes", pool: "one" }, operator: "ann" } as const;
-  await expect(agent().guestCall("h1", "startTask", request)).rejects.toThrow("the socket is not enough");
-  const policy_token = await sh(`cat ${fleet().host("h1").stateDir}/jobs/policy-token`);
-  const body = { call: "startTask", request, policy_token };
-  const { text } = await exchange(fleet().host("h1").socketPath, { method: "post", path: "/v1/guest-calls/h1", body });
-  expect(text).toContain("only a job can perform it");
+  const { socketPath } = fleet().host("h1");
+  const post = `require("http").request({ socketPath: process.argv[1], method: "POST", path: "/v1/guest-calls/h1" },
+    (response) => response.pipe(process.stdout)).end(process.argv[2])`;
+  // The capabilities only let this user reach the socket, as a member of its group can.
+  const asOperator = [
+    "--reuid=65534",
+    "--inh-caps=+dac_override,+sys_ptrace",
+    "--ambient-caps=+dac_override,+sys_ptrace",
+  ];
+  const client = [process.execPath, "-e", post, socketPath, JSON.stringify({ call: "startTask", request })];
+  expect(execFileSync("setpriv", [...asOperator, ...client], { encoding: "utf8" })).toContain(
+    "the socket is not enough",
+  );
+  await expect(agent().guestCall("h1", "startTask", request)).rejects.toThrow("only a job can perform it");
 });
 
 test("a volume is kept while a process reads it as a backing image", async () => {

@@ -37,19 +37,24 @@ export const guestRoutes: readonly Route[] = [
       policy_token: rootToken,
     }),
     responses: { 200: "GuestCallResult" },
-    async handle({ agent, name: host }, { call, request, policy_token }) {
+    async handle(context, { call, request, policy_token }) {
+      const { agent, name: host } = context;
       authoriseCallTo(host, agent.snapshot());
       if (agent.guestTasks === undefined)
         throw new RefusedRequest(404, "NOT_FOUND", "this agent cannot work on guests");
       const { data, error } = guestCalls[call][0].safeParse(request);
       if (error !== undefined) throw new RefusedRequest(400, "OPERATION_INVALID", z.prettifyError(error));
       const reason = whyRootOnly(call, data);
-      if (reason !== undefined) await requireRoot(agent, policy_token, reason);
+      if (reason !== undefined) await requireRoot(context, policy_token, reason);
       // The text is not redacted. A definition must keep its passwords on its way into the policy.
       const reply = new JsonText(await agent.guestTasks.call(host, call, data as never));
       const exported = call === "exportGuest" && "guest" in data ? data.guest : undefined;
       if (exported !== undefined && isPromised(exported, agent.snapshot()) && redactJson(reply.text) !== reply.text)
-        await requireRoot(agent, policy_token, `policy already promises ${exported}, and this call reads its secrets`);
+        await requireRoot(
+          context,
+          policy_token,
+          `policy already promises ${exported}, and this call reads its secrets`,
+        );
       return reply;
     },
   }),

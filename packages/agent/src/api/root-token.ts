@@ -2,12 +2,23 @@
 
 import { AgentError } from "@berth/runtime/agent-error";
 import { text } from "../operations/operation.ts";
-import type { RunningAgent } from "./running-agent.ts";
+import { clientUserId } from "./client-user.ts";
+import type { RouteContext } from "./route.ts";
 
 export const rootToken = text.optional().describe("The file jobs/policy-token of the state directory.");
 
-/** @param reason what the request does, as a sentence @throws AgentError NOT_AUTHORISED */
-export async function requireRoot({ jobs }: RunningAgent, token: string | undefined, reason: string): Promise<void> {
+/**
+ * For the routes that had no token up to release 0.4.0. A client of that time still needs none if it runs as root.
+ * @param reason what the request does, as a sentence
+ * @throws AgentError NOT_AUTHORISED
+ */
+export async function requireRoot(
+  { agent: { jobs }, response }: RouteContext,
+  token: string | undefined,
+  reason: string,
+): Promise<void> {
+  const user = token === undefined ? await clientUserId(response.socket) : undefined;
+  if (user !== undefined && (user === 0 || user === process.geteuid?.())) return;
   const refuse = (details: Pick<AgentError, "remedy">): never => {
     throw new AgentError("NOT_AUTHORISED", `${reason}, for which access to the socket is not enough`, details);
   };

@@ -251,11 +251,12 @@ export const routes: readonly Route[] = [
     "For `berth policy push` without the fleet key: has a signer sign the policy, or only names the signer",
     { 200: "SigningResult" },
     z.strictObject({ policy: signRequestSchema.optional(), policy_token: rootToken }),
-    async ({ agent }, { policy, policy_token }) => {
+    async (context, { policy, policy_token }) => {
+      const { agent } = context;
       if (agent.policySigning === undefined)
         throw new RefusedRequest(404, "NOT_FOUND", "this agent cannot ask a signer");
       if (policy !== undefined) {
-        await requireRoot(agent, policy_token, "this request changes the policy");
+        await requireRoot(context, policy_token, "this request changes the policy");
         requireTrialHost(policy.first, agent.snapshot().members);
       }
       return agent.policySigning.request(policy);
