@@ -39,7 +39,7 @@ export const guestRoutes: readonly Route[] = [
     responses: { 200: "GuestCallResult" },
     async handle(context, { call, request, policy_token }) {
       const { agent, name: host } = context;
-      authoriseCallTo(host, agent.snapshot());
+      authoriseCallTo(host, agent.rollout?.() ?? agent.snapshot());
       if (agent.guestTasks === undefined)
         throw new RefusedRequest(404, "NOT_FOUND", "this agent cannot work on guests");
       const { data, error } = guestCalls[call][0].safeParse(request);

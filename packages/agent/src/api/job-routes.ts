@@ -19,7 +19,7 @@ export const jobRoutes: readonly Route[] = [
     summary: "unfinished jobs and those of the last day; waits up to 3 s for their hosts",
     responses: { 200: "JobList" },
     async handle(context) {
-      const { self, members } = context.agent.snapshot();
+      const { self, members } = context.agent.rollout?.() ?? context.agent.snapshot();
       if (members.members.some(({ hostId, role }) => hostId === self && role === "observer"))
         throw new RefusedRequest(403, "NOT_AUTHORISED", `${self} is an observer, and is not told of jobs`, {
           remedy: "run it on a host whose role is voter or member",

@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import type { PromisedGuest } from "@berth/claims";
+import type { GuestDisk } from "@berth/domain-xml";
 import { poolVolumes } from "@berth/drivers/driver-table";
 import { type Diagnostic, formatPosition, hypervisorOf } from "@berth/model";
 import type { RebuildKeeper } from "@berth/records/rebuild/rebuild-keeper";
@@ -28,6 +29,7 @@ import { promisedDefinition } from "../policy/promised-definition.ts";
 import { promisedGuests } from "../policy/promised-guests.ts";
 import { type StartResourcesContext, startResources } from "../policy/start-resources.ts";
 import { storageFindingCodes, storageFindings } from "../policy/storage-findings.ts";
+import { originalOf } from "../policy/unchanged-promises.ts";
 import type { StateRecordStore } from "../storage/records/state-record-store.ts";
 import { writePromisedGuests } from "../store/promised-guests-file.ts";
 import type { ManagedPass } from "./managed-pass.ts";
@@ -63,6 +65,8 @@ export class PolicyService implements Service {
   readonly #pools: ReturnType<typeof poolVolumes>;
   #volumeGroups = listedGroups();
   #index = new DiskIndex();
+  /** The promised disks that may be LVM volumes. */
+  #volumes: { readonly promises: PolicyInForce["promises"]; readonly disks: readonly GuestDisk[] } | undefined;
   #submitted = "";
   /** Initially undefined, because an earlier agent run may have written other names. */
   #persistedNames: string | undefined;
@@ -180,7 +184,7 @@ export class PolicyService implements Service {
       this.#index = checked ?? new DiskIndex();
       this.#logChange(before, loaded);
       await this.#refreshPools();
-      await this.#warmCaches(loaded);
+      await this.#warmCaches(loaded, checked !== undefined);
       this.submit();
       if (loaded.generation !== before.generation)
         events.emit("policy-changed", changedGuests(before.promises, loaded.promises));
@@ -205,17 +209,27 @@ export class PolicyService implements Service {
   async #findVolumes(): Promise<void> {
     const { home, policy } = this.#deps;
     if (!home.hypervisor) return;
-    const disks = await mapInSlices(policy.inForce.promises, (promise) =>
-      promise.kind === "guest" ? promisedDefinition(promise).disks.filter(mayBeVolume) : [],
-    );
-    if (disks.every(({ length }) => length === 0)) return;
-    await settledWithin(2_000, findInactiveVolumes(disks.flat(), diskHost(this.#pools.resolver), 30_000));
+    const { promises } = policy.inForce;
+    let known = this.#volumes;
+    if (known?.promises !== promises) {
+      const disks = await mapInSlices(promises, (promise) =>
+        promise.kind === "guest" ? promisedDefinition(promise).disks.filter(mayBeVolume) : [],
+      );
+      known = { promises, disks: disks.flat() };
+      this.#volumes = known;
+    }
+    if (known.disks.length === 0) return;
+    await settledWithin(2_000, findInactiveVolumes(known.disks, diskHost(this.#pools.resolver), 30_000));
   }
 
-  /** Fills the caches in time slices. Done in one go, this can block a slow host for longer than its lease. */
-  async #warmCaches({ promises, guarded }: PolicyInForce): Promise<void> {
+  /**
+   * Fills the caches in time slices. Done in one go, this can block a slow host for longer than its lease.
+   * @param isIndexed whether the index already has the promised disks, so that only new promises lack anything
+   */
+  async #warmCaches({ promises, guarded }: PolicyInForce, isIndexed: boolean): Promise<void> {
     const context = this.#context();
-    const steps = [...promises, ...guarded].map(
+    const cold = isIndexed ? promises.filter((promise) => originalOf(promise) === promise) : promises;
+    const steps = [...cold, ...guarded].map(
       (promise) => () =>
         promise.kind === "guest" && [startResources(promise, context), effectiveDefinition(promise, this.#sources())],
     );

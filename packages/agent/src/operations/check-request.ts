@@ -96,12 +96,12 @@ export function requireJobQuorum(snapshot: AgentSnapshot): void {
     );
 }
 
-export function isObserver(snapshot: AgentSnapshot): boolean {
-  return reachabilityByHost(snapshot).get(snapshot.self)?.member?.role === "observer";
+export function isObserver({ self, members }: Pick<AgentSnapshot, "self" | "members">): boolean {
+  return members.members.some(({ hostId, role }) => hostId === self && role === "observer");
 }
 
 /** Peers drop an observer's calls without replying, so the caller would wait for its timeout. */
-export function authoriseCallTo(host: HostId, snapshot: AgentSnapshot): void {
+export function authoriseCallTo(host: HostId, snapshot: Pick<AgentSnapshot, "self" | "members">): void {
   const { self } = snapshot;
   if (host === self || !isObserver(snapshot)) return;
   throw new AgentError("NOT_AUTHORISED", `${self} is an observer: it cannot send commands to other hosts`, {

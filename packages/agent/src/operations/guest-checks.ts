@@ -95,7 +95,7 @@ export function whyStranded(
 /** @throws AgentError REFUSED if an unfinished job of the guest conflicts with the command */
 export function refuseDuringJob(
   guest: GuestId,
-  { jobs = [] }: AgentSnapshot,
+  { jobs = [] }: Pick<AgentSnapshot, "jobs">,
   conflicts: (job: JobItem) => boolean,
 ): void {
   const job = jobs.find((each) => isUnderWay(each) && each.guests.includes(guest) && conflicts(each));

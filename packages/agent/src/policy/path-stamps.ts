@@ -1,7 +1,6 @@
 /** Detects changes to the files that a policy accessed, without blocking on a hung mount. */
-import { statSync } from "node:fs";
-import type { PolicyWorld } from "@berth/policy";
 import { canHang, diskHost, type PathStatus, riskyMountOf, statPaths } from "@berth/storage";
+import { stampOf } from "./watched-world.ts";
 
 /** Minimum interval between background probes, each of which costs one child process per mount. */
 const probePeriodMs = 2_000;
@@ -12,23 +11,17 @@ const probeWaitMs = 1_000;
 export const unknownStamp = "unknown";
 
 export class PathStamps {
-  readonly #recorded = new Map<string, string>();
+  readonly #recorded: ReadonlyMap<string, string>;
   readonly #probed = new Map<string, string>();
   #probing: Promise<void> | undefined;
   #probedAtMs = performance.now();
 
-  get recorded(): ReadonlyMap<string, string> {
-    return this.#recorded;
+  /** @param recorded the stamp of each path when it was accessed */
+  constructor(recorded: ReadonlyMap<string, string>) {
+    this.#recorded = recorded;
   }
 
-  /** Records a path's stamp. Returns false if the path was already recorded with a different stamp. */
-  record(path: string, stamp: string): boolean {
-    const before = this.#recorded.get(path) ?? stamp;
-    this.#recorded.set(path, stamp);
-    return before === stamp;
-  }
-
-  /** In the order of {@link recorded}. Paths that can hang yield their last stamp and are probed in the background. */
+  /** In the order of the recorded paths. Paths that can hang yield their last stamp and are probed in the background. */
   current(): readonly string[] {
     const risky = this.#riskyPaths();
     if (performance.now() - this.#probedAtMs >= probePeriodMs) void this.#probe(risky);
@@ -79,19 +72,6 @@ function absolute(path: string): string {
   return path.startsWith("/") ? path : `${process.cwd()}/${path}`;
 }
 
-/** Returns a string that changes whenever the file's inode, size, timestamps or mode do. Blocks on a hung mount. */
-export function stampOf(path: string): string {
-  try {
-    // Most watched paths are absent, and an exception costs more than the call.
-    const status = statSync(path, { bigint: true, throwIfNoEntry: false });
-    if (status === undefined) return "absent";
-    const { ino, size, mtimeNs, ctimeNs, mode } = status;
-    return `${ino} ${size} ${mtimeNs} ${ctimeNs} ${mode}`;
-  } catch {
-    return "absent";
-  }
-}
-
 export async function statPath(path: string): Promise<PathStatus> {
   const [status] = (await statPaths([absolute(path)], diskHost())).values();
   return status ?? { is: "unknown", why: "it was not probed" };
@@ -101,27 +81,4 @@ export function stampOfStatus(status: PathStatus): string {
   if (status.is === "unknown") return unknownStamp;
   if (status.is !== "present") return "absent";
   return `${status.inode} ${status.bytes} ${status.modifiedNs} ${status.changedNs} ${status.mode}`;
-}
-
-/** Runs `before` ahead of each access to a path. An exception from `before` aborts the evaluation. */
-export function beforeEachPath(world: PolicyWorld, before: (path: string) => void): PolicyWorld {
-  const hooked =
-    <Rest extends unknown[], Result>(access: (path: string, ...rest: Rest) => Result) =>
-    (path: string, ...rest: Rest) => {
-      before(path);
-      return access(path, ...rest);
-    };
-  const { readFile, fileStatus, fileDetails, folderNames, freeKibibytes, digest } = world;
-  return {
-    ...world,
-    readFile: hooked(readFile),
-    fileStatus: hooked(fileStatus),
-    ...(fileDetails && { fileDetails: hooked(fileDetails) }),
-    ...(folderNames && { folderNames: hooked(folderNames) }),
-    ...(freeKibibytes && { freeKibibytes: hooked(freeKibibytes) }),
-    digest: (name, of) => {
-      if ("file" in of) before(of.file);
-      return digest?.(name, of);
-    },
-  };
 }

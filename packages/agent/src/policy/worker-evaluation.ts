@@ -4,12 +4,12 @@
  */
 import { getPriority } from "node:os";
 import type { HostFacts, PolicyWorld } from "@berth/policy";
-import { diskHost, riskyMountOf } from "@berth/storage";
-import { beforeEachPath, stampOfStatus, statPath, unknownStamp } from "./path-stamps.ts";
+import { canHang, diskHost, riskyMountOf } from "@berth/storage";
+import { stampOfStatus, statPath, unknownStamp } from "./path-stamps.ts";
 import { type EvaluationHooks, failedLoad } from "./policy-evaluation.ts";
 import type { PolicyLoad, PolicyLoadInit } from "./policy-load-types.ts";
-import type { EvaluationInputs } from "./policy-memo.ts";
 import { takeThread } from "./policy-worker.ts";
+import { beforeEachPath, type EvaluationInputs } from "./watched-world.ts";
 
 /** Time limit for evaluation on the main thread. @default 250 ms: a lease lasts seconds */
 const mainThreadMaxMs = 250;
@@ -51,6 +51,7 @@ export interface ProbeRequest {
 export interface WorkerRequest {
   readonly init: PolicyLoadInit;
   readonly facts: HostFacts;
+  readonly hasRiskyMounts: boolean;
 }
 
 export interface WorkerResponse {
@@ -59,7 +60,7 @@ export interface WorkerResponse {
 }
 
 export async function evaluateInWorker(init: PolicyLoadInit, facts: HostFacts): Promise<WorkerResponse> {
-  const request: WorkerRequest = { init, facts };
+  const request: WorkerRequest = { init, facts, hasRiskyMounts: diskHost().mounts.some(canHang) };
   // The lower priority lets lease renewal come first when CPU is scarce.
   const { worker, heapMib } = await takeThread({ heapMib: workerMaxMib, priority: Math.min(19, getPriority() + 10) });
   const { promise, resolve, reject } = Promise.withResolvers<WorkerResponse | "too-long">();

@@ -2,7 +2,8 @@ import { symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { expect, it } from "vitest";
 import { suiteDirectory } from "../../../../test/support/test-directory.ts";
-import { stampOf, stampOfStatus, statPath } from "../../src/policy/path-stamps.ts";
+import { stampOfStatus, statPath } from "../../src/policy/path-stamps.ts";
+import { stampOf } from "../../src/policy/watched-world.ts";
 
 const directory = suiteDirectory();
 const at = (name: string) => join(directory, name);

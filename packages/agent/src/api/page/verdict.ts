@@ -1,6 +1,7 @@
 /** The top of the page: whether all guests run, whether they would survive a lost host, and what needs attention. */
 import { listed } from "../../status/findings/finding.ts";
 import type { FindingItem } from "../../status/items/status-items.ts";
+import type { Survival } from "../../status/views/survival.ts";
 import { commandBox, type Tone } from "./components.ts";
 import { linkTo } from "./data-table.ts";
 import { counted, html, icon, type Markup, type Part, prose } from "./markup.ts";
@@ -51,9 +52,8 @@ function running({ copies, status, first }: PageFacts): Markup {
 }
 
 function surviving({ survival, query }: PageFacts): Markup {
-  const having = (wanted: string) => [
-    ...namesOf([...survival].flatMap(([copy, { verdict }]) => (verdict === wanted ? copy : []))),
-  ];
+  const byVerdict = Map.groupBy(survival.keys(), (copy) => survival.get(copy)?.verdict);
+  const having = (verdict: Survival["verdict"]) => [...namesOf(byVerdict.get(verdict) ?? [])];
   const [all, safe] = [namesOf([...survival.keys()]).size, having("yes").length];
   if (all === 0) return answer("note", "No guest to fail over", "No guest is seen running.");
   const verb = having("unknown").length > 0 ? "known to" : "would";

@@ -83,11 +83,13 @@ export class EventLog {
     const { bootMs, wallMs } = this.#init;
     const earlier = id + 1 >= this.#firstId ? [] : this.#readEarlier();
     const bootedMs = wallMs() - bootMs();
-    return earlier
-      .concat(this.#events)
-      .slice(-eventsMax)
-      .filter(({ event, ms, isOfThisBoot }) => event.id > id && (isOfThisBoot ? bootedMs + ms : ms) >= sinceMs)
-      .map(({ event }) => event);
+    // The status page asks for all 10,000 events twice, so they are not copied for each step.
+    const found: AgentEvent[] = [];
+    let skipped = earlier.length + this.#events.length - eventsMax;
+    for (const entries of [earlier, this.#events])
+      for (const { event, ms, isOfThisBoot } of entries)
+        if (skipped-- <= 0 && event.id > id && (isOfThisBoot ? bootedMs + ms : ms) >= sinceMs) found.push(event);
+    return found;
   }
 
   listen(listener: (event: AgentEvent) => void): () => void {

@@ -57,7 +57,7 @@ export async function planJob(
   readConfig: () => Promise<BerthConfig>,
 ): Promise<{ readonly plan: JobPlan; readonly job: GuestJob }> {
   const row = rowOf(command);
-  const [guests, commandText, { self, rollout }] = [row.guests(command), row.text(command), await fleet.snapshot()];
+  const [guests, commandText, { self, rollout }] = [row.guests(command), row.text(command), await fleet.rollout()];
   const preview = async (edit: GuestEdit) =>
     editInWorker({ command: commandText, config: await readConfig(), guest: guests[0], edit }, fleet);
   const checked = (await row.check?.(command, { fleet, id, preview, readConfig })) ?? { command, sentences: [] };

@@ -73,7 +73,7 @@ export class JobRequests implements JobApi {
     const { plan, job } = await this.#plan(request);
     if (jobStore.replica.get(job.id) !== undefined) return this.get(job.id);
     const host = (job.steps.some(({ task }) => task !== undefined) && plan.host) || home.self;
-    if (membersWithout("jobs", await fleet.snapshot()).includes(host))
+    if (host !== home.self && membersWithout("jobs", await fleet.snapshot()).includes(host))
       return jobItem(await this.accept({ ...job, taskHost: host }, home.self));
     if (host !== home.self) await this.#audit(job, home.self, `ask ${host} to `);
     const { job: started } = await jobRpc.call(host, "start", { job });
@@ -87,7 +87,7 @@ export class JobRequests implements JobApi {
     return this.#auditingRefusal(job.operator, job.command, from, async () => {
       if (from !== home.self) authorizeTasks(this.#deps, from);
       await this.#refresh(job.guests);
-      await this.#refuseDuringOthers(job.guests, job.id);
+      this.#refuseDuringOthers(job.guests, job.id);
       checkJob(job, await fleet.snapshot());
       await this.#audit(job, from, "");
       return jobEngine.begin(job);
@@ -126,21 +126,21 @@ export class JobRequests implements JobApi {
       const signer = await jobSigning.authorize(request.policy_token, rowOf(command).right);
       await this.#refresh(guestsOf(command));
       const id = this.#sameDeletion(request)?.id ?? request.id;
-      if (!isDryRun || !waitsForOtherJobs(command)) await this.#refuseDuringOthers(guestsOf(command), id);
+      if (!isDryRun || !waitsForOtherJobs(command)) this.#refuseDuringOthers(guestsOf(command), id);
       const snapshot = await fleet.snapshot();
       // Without a quorum, a job is accepted only where `berth policy edit` would succeed now.
       if (!mayOnlyPush(command) || whyOutdated(home.stateDir, snapshot) !== undefined) requireJobQuorum(snapshot);
       const { plan, job } = await planJob({ ...request, id, operator }, fleet, async () => config);
       checkJob(job, snapshot, plan.effects.length > 0);
       if (plan.policy === undefined) return { plan, job };
-      await requireDeliverable(plan.policy, signer, home.stateDir, fleet.snapshot);
+      await requireDeliverable(plan.policy, signer, home.stateDir, fleet.rollout);
       return { plan, job: signer === undefined ? { ...job, grant: jobSigning.grant(job) } : job };
     });
   }
 
-  async #refuseDuringOthers(guests: readonly string[], id: string | undefined): Promise<void> {
-    const snapshot = await this.#deps.fleet.snapshot();
-    for (const guest of guests) refuseDuringJob(guest, snapshot, (job) => job.id !== id);
+  #refuseDuringOthers(guests: readonly string[], id: string | undefined): void {
+    const jobs = this.#deps.jobList.open;
+    for (const guest of guests) refuseDuringJob(guest, { jobs }, (job) => job.id !== id);
   }
 
   /** Scripts repeat a deletion that has timed out. The repetition follows the job that is under way. */

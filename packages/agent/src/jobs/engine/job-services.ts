@@ -62,11 +62,11 @@ function ownFleetAccess(
     claims: async () => claimItems(source.snapshot()),
     details: (guest) => details.of([guest], source.snapshot(), { maxAgeMs: 0, waitMs: 0 }),
     async guestCall(host, call, request) {
-      authoriseCallTo(host, source.snapshot());
+      authoriseCallTo(host, source.rollout?.() ?? source.snapshot());
       return guestTasks.send(host, call, request);
     },
     async inspect(host, call, request) {
-      authoriseCallTo(host, source.snapshot());
+      authoriseCallTo(host, source.rollout?.() ?? source.snapshot());
       return moves.rpc.call(host, call, request);
     },
     operate: (request) => operations.submit(request),

@@ -6,6 +6,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { makeRoom } from "@berth/runtime/process/memory-saver";
 import type { FleetAccess } from "../../operations/fleet-access.ts";
 import { keepThread, takeThread } from "../../policy/policy-worker.ts";
+import { newestDocument } from "../../policy/rollout/policy-history.ts";
 import type { CheckedEdit } from "./edit-newest.ts";
 import type { EditRequest, EditResponse } from "./edit-thread.ts";
 
@@ -18,7 +19,9 @@ export async function editInWorker(
   request: Omit<EditRequest, "hasClaims">,
   fleet: Pick<FleetAccess, "claims">,
 ): Promise<CheckedEdit> {
-  const hasClaims = (await fleet.claims()).length > 0;
+  // Listing the claims costs work for every guest, and they matter only while no pushed policy is in force.
+  const isPushed = (newestDocument(request.config.stateDir)?.entry ?? null) !== null;
+  const hasClaims = isPushed || (await fleet.claims()).length > 0;
   const result = queue.then(() => ask({ ...request, hasClaims }));
   queue = result.catch(() => {});
   const response = await result;

@@ -16,6 +16,8 @@ export interface SurvivalInput {
   readonly guests: Partial<Pick<StatusItem["guests"], "pinned" | "not_running">>;
 }
 
+const survives: Survival = { verdict: "yes", reason: "" };
+
 /** Whether each running guest would start on another host if its own were lost now. */
 export function survivalOf(status: SurvivalInput, copies: readonly GuestItem[]): ReadonlyMap<GuestItem, Survival> {
   const judge = survivalJudge(status);
@@ -48,7 +50,7 @@ export function survivalJudge(status: SurvivalInput): (copy: GuestItem) => Survi
       return no("confirmation", "it starts only once its host is confirmed dead (disk_fence)");
     if (ready.length === 0) return { verdict: "unknown", reason: `no answer from ${listed(unknown, 1)}` };
     if (lack !== undefined && lack.guests > 1) return { verdict: "unknown", reason: "the other hosts may lack memory" };
-    return { verdict: "yes", reason: "" };
+    return survives;
   };
 }
 
