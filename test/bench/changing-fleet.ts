@@ -1,10 +1,10 @@
 /** Three agents with imported guests, spread evenly, on which single changes are made and measured. */
-import { type Calls, totalOf } from "./call-counter.ts";
+import { totalOf } from "./call-counter.ts";
 import { ProcessFleet, type ProcessFleetOptions } from "./process-fleet.ts";
 import { peakMib, timesOf } from "./usage.ts";
 
 /** The work that follows a change, such as its state record, ends within this time. */
-const aftermathSeconds = 3;
+const aftermathSeconds = 2;
 
 export interface CpuSeconds {
   readonly command: number;
@@ -14,7 +14,8 @@ export interface CpuSeconds {
 
 /** What one host did for a change. */
 export interface ChangeCounts {
-  /** All function calls, less those of as long an idle time. */
+  /** How long the command took. The other counts include the periodic work of that time. */
+  readonly commandMs: number;
   readonly calls: number;
   readonly diskLooks: number;
   readonly evaluations: number;
@@ -86,13 +87,19 @@ export class ChangingFleet {
   async countResize(): Promise<readonly ChangeCounts[]> {
     const { hosts } = this.#fleet;
     const workBefore = await Promise.all(hosts.map((host) => host.work()));
-    const idle = await this.#callsOf(async () => {});
-    const busy = await this.#callsOf(() => this.resizeGuest());
+    const takeCalls = () => Promise.all(hosts.map((host) => host.takeCalls()));
+    await takeCalls();
+    const beganMs = performance.now();
+    await this.resizeGuest();
+    const commandMs = performance.now() - beganMs;
+    await this.#fleet.measure("agent", aftermathSeconds);
+    const taken = await takeCalls();
     const workAfter = await Promise.all(hosts.map((host) => host.work()));
-    return busy.calls.map((calls, index) => {
+    return taken.map((calls, index) => {
       const added = (name: "ballots" | "syncs") => (workAfter[index]?.[name] ?? 0) - (workBefore[index]?.[name] ?? 0);
       return {
-        calls: totalOf(calls) - (totalOf(idle.calls[index] ?? {}) * busy.ms) / idle.ms,
+        calls: totalOf(calls),
+        commandMs,
         diskLooks: calls.classifyDisk ?? 0,
         evaluations: calls.evaluatePolicy ?? 0,
         snapshots: calls.takeSnapshot ?? 0,
@@ -100,16 +107,6 @@ export class ChangingFleet {
         syncs: added("syncs"),
       };
     });
-  }
-
-  async #callsOf(change: () => Promise<void>): Promise<{ readonly calls: readonly Calls[]; readonly ms: number }> {
-    const take = () => Promise.all(this.#fleet.hosts.map((host) => host.takeCalls()));
-    await take();
-    const beganMs = performance.now();
-    await change();
-    await this.#fleet.measure("agent", aftermathSeconds);
-    const ms = performance.now() - beganMs;
-    return { calls: await take(), ms };
   }
 
   [Symbol.asyncDispose](): Promise<void> {

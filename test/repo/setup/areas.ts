@@ -67,6 +67,11 @@ export const areas: Readonly<Record<string, Area>> = {
       "packages/cli/test/commands/import.system.test.ts",
     ],
   },
+  cost: {
+    sources: [...inPackages("policy", "planner"), ...inAgent("policy", "converge", "jobs", "status", "api/page")],
+    suites: ["cost"],
+    gate: ["test/cost/*.test.ts"],
+  },
   drivers: {
     sources: inPackages("drivers", "node-libvirt"),
     suites: ["system", "containers", "debian13", "moto", "vsphere", "xen"],

@@ -33,6 +33,11 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["test/bench/bench.system.test.ts", "test/bench/soak.integration.test.ts"],
     needs: ["libvirt", "cfengine", "dpkg", "time"],
   },
+  cost: {
+    description: "the calls, evaluations, ballots, syncs and snapshots of one change, against committed counts",
+    files: ["test/cost/*.test.ts"],
+    needs: ["libvirt"],
+  },
   cockpit: {
     description: "the Cockpit page in Chromium, on one systemd host with ROM guests",
     files: ["test/fleet/cockpit/*.test.ts"],
