@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { agentClient } from "@berth/agent/api/client";
 import { signSetting } from "@berth/agent/settings/signed-setting";
+import { type FleetSetting, fleetSettingsPath, readFleetSettings } from "@berth/runtime/config/fleet-settings";
 import { expect, test } from "vitest";
 import { embeddedHosts, thisCheckout } from "../../support/embedded-hosts.ts";
 
@@ -11,6 +12,12 @@ const agent = (host: string) => agentClient({ socketPath: `${stateDir(host)}/run
 const set = (key: string, value: string, host = "h1") => berth(host, "config", "set", "--fleet", key, value);
 const shown = (host: string) => berth(host, "config", "show");
 const receivers = async (host: string) => (await agent(host).testNotifications()).items.map(({ target }) => target);
+
+/** Gives a stopped host a setting of another release, which this release's API would refuse. */
+function store(host: string, setting: FleetSetting): void {
+  const settings = [...readFleetSettings(stateDir(host)).filter(({ key }) => key !== setting.key), setting];
+  writeFileSync(fleetSettingsPath(stateDir(host)), JSON.stringify({ version: 1, settings }));
+}
 
 test("a setting applies on every host at once, and a rollback of the policy keeps it", async () => {
   await found(thisCheckout, "standard", { sign_for_members: true, notify: { sendmail: "/bin/true" } });
@@ -34,7 +41,7 @@ test("a host that was away catches up, ignores what it cannot use, and prefers i
   await stop("h3");
   const own = { notify: { sendmail: "/bin/true", mail: "root" }, guest_defaults: { on_isolated: "pause" } };
   writeFileSync(configFile("h3"), JSON.stringify({ ...JSON.parse(readFileSync(configFile("h3"), "utf8")), ...own }));
-  await agent("h1").putSetting(signSetting(stateDir("h1"), "notify.command", "/bin/true"));
+  store("h3", signSetting(stateDir("h1"), "notify.command", "/bin/true"));
   set("guest_defaults.on_isolated", "run_if_pinned");
   set("guest_defaults.keep", "newest_epoch");
   start("h3", thisCheckout);
@@ -57,7 +64,9 @@ test("webhooks from a file become one receiver each on every host", async () => 
 
 test("a secret reaches the hosts, but no output or log, and goes with its setting", async () => {
   const file = (host: string, name: string) => readFileSync(`${stateDir(host)}/${name}`, "utf8");
-  await agent("h1").putSetting(signSetting(stateDir("h1"), "notify.webhook", true, "no URL, but swordfish"));
+  await stop("h3");
+  store("h3", signSetting(stateDir("h1"), "notify.webhook", true, "no URL, but swordfish"));
+  start("h3", thisCheckout);
   await expect.poll(() => file("h2", "fleet-settings.json"), soon).toContain("swordfish");
   for (const text of [shown("h2"), JSON.stringify(await agent("h2").status()), file("h2", "events.jsonl")])
     expect(text).not.toContain("swordfish");
