@@ -18,7 +18,7 @@ const essential = (programs: string): ProgramPackage => ({ programs, relation: "
 /** Keyed by Debian package. Storage backends and fence devices name their own package when a program is missing. */
 export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   coreutils: essential(
-    "b2sum cat chmod cp cut date dd dirname env head ln mkdir mkfifo mv nice readlink realpath rm seq sha256sum sleep sort stat sync tail timeout touch uname",
+    "b2sum base64 cat chmod cp cut date dd dirname env head ln mkdir mkfifo mv nice readlink realpath rm seq sha256sum sleep sort stat sync tail timeout touch uname",
   ),
   "base-files": essential("awk"),
   bsdutils: essential("logger"),
@@ -27,9 +27,10 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   findutils: essential("find xargs"),
   grep: essential("grep"),
   "libc-bin": essential("getent"),
+  "perl-base": { programs: "perl", relation: "essential" },
   sed: essential("sed"),
   tar: essential("tar"),
-  "util-linux": essential("blkdiscard blockdev flock setpriv wdctl"),
+  "util-linux": essential("blkdiscard blockdev dmesg flock setpriv wdctl"),
   passwd: { programs: "groupadd", relation: "Depends" },
   attr: { programs: "setfattr", relation: "Recommends", neededBy: "guests" },
   iproute2: { programs: "ss", relation: "Recommends", neededBy: "guests" },
@@ -46,7 +47,7 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   curl: { programs: "curl", relation: "Suggests", neededBy: "/proc/drbd" },
   "drbd-utils": { programs: "drbdadm drbdmeta drbdsetup", relation: "Suggests", neededBy: "/proc/drbd" },
   genisoimage: { programs: "genisoimage", relation: "Suggests" },
-  kmod: { programs: "modprobe", relation: "Suggests", neededBy: "/sbin/lvm" },
+  kmod: { programs: "modprobe rmmod", relation: "Suggests", neededBy: "/sbin/lvm" },
   lvm2: { programs: "lvchange lvm", relation: "Suggests" },
   openssl: { programs: "openssl", relation: "Suggests" },
   "openssh-client": { programs: "ssh", relation: "Suggests" },

@@ -133,13 +133,13 @@ describe("a guest without env_spec", () => {
   const agent = { ...defaultAgentConfig(), watchdog: "", diskFence: "none" };
 
   test.each([
-    ["its built disk", built, { volumeDir: "/nfs4" }],
-    ["an attached disk", { ...built, devices: [disk("/nfs4/more")] }, {}],
-    ["its recorded disk", guestPromise("db1", { resources: {} }), { recordedXml: recorded("/nfs4/d") }],
-  ])("is checked with %s", (_what, promise, sources) => {
+    ["its built disk", built, { volumeDir: "/nfs4" }, "/nfs4/db1.qcow2"],
+    ["an attached disk", { ...built, devices: [disk("/nfs4/more")] }, {}, "/nfs4/more"],
+    ["its recorded disk", guestPromise("db1", { resources: {} }), { recordedXml: recorded("/nfs4/d") }, "/nfs4/d"],
+  ])("is checked with %s", (_what, promise, sources, path) => {
     const context = { ...host, ...sources };
     expect(storageFindings([promise], agent, true, context)).toMatchObject([
-      { code: "DISK_NO_FENCE", guest: "db1", disk: "/nfs4/d" },
+      { code: "DISK_NO_FENCE", guest: "db1", disk: path },
     ]);
     expect(
       storageOf([promise], context)

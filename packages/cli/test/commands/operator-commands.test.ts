@@ -153,6 +153,7 @@ describe("valid operator commands", () => {
           deadHosts: ["h2", "h3"],
           operator: "ann",
           reason: "fire",
+          age: { memberList: 4, wallClockMs: expect.any(Number) },
         },
       ]);
     },
