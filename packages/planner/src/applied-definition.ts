@@ -18,11 +18,14 @@ export interface RunningDefinition {
   /** The hypervisor's ID of the guest's run, or -1 if it has none. */
   readonly run: number;
   readonly definition: string;
-  /** Live changes that were rejected or are not yet complete, each with the reason. None is attempted twice. */
+  /** Live changes that were rejected or are not yet complete, each with the reason. Only a withheld one is repeated. */
   readonly tried: Readonly<Record<string, string>>;
 }
 
-/** The value in `tried` of a change that was withheld, and is attempted again. It is stored, so it is fixed. */
+/**
+ * The value in `tried` of a change that is attempted again, because it was withheld or because the operator has
+ * repeated its command. It is stored, so it is fixed.
+ */
 export const withheldChange = "it waited for another guest to release the disk";
 
 /** The hypervisor's normalized form of the policy's XML: what it would store if that XML were defined. */

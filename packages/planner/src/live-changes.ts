@@ -2,7 +2,8 @@
  * Decides which definition changes are attempted live on a running guest or network, and which stay pending.
  *
  * Each change is attempted once, in the convergence run that makes it. An accepted change counts as done, however the
- * hypervisor then reports it. A rejected change waits for the next start, with the hypervisor's reason.
+ * hypervisor then reports it. A rejected change waits for the next start, with the hypervisor's reason, unless the
+ * operator repeats its command.
  */
 import { type Difference, editDefinition, type XmlElement } from "@berth/domain-xml";
 import { withheldChange } from "./applied-definition.ts";
