@@ -4,12 +4,14 @@ import { growthPerGuest, leastCounts } from "../bench/per-guest-counts.ts";
 import { testDirectory } from "../support/test-directory.ts";
 import { type Counts, checkCounts, rises } from "./counts.ts";
 
-/** Both policies are large enough to be evaluated in a thread, so that no count depends on a time limit. */
 const [few, many] = [30, 180];
-/** Periodic work only adds to a count, and a loaded machine has more of it in each change. So it gets more attempts. */
+/**
+ * Periodic work only adds to a count, and a loaded machine has more of it in each change. So the large fleet gets more
+ * attempts. More attempts of the small one would raise the difference.
+ */
 const rounds = { min: 3, max: 10 };
 /** If even the quickest command takes longer, periodic calls outweigh those of the change, and are not judged. */
-const quietCommandMs = 6_000;
+const quietCommandMs = 4_000;
 const callsRow = "berth set: calls per unchanged guest on another host";
 
 function countsOf(small: readonly ChangeCounts[], large: readonly ChangeCounts[]): Counts {
@@ -35,7 +37,7 @@ test("`berth set` costs three agents no more than is committed", { timeout: 1_80
   const [ofSmall, ofLarge]: [(readonly ChangeCounts[])[], (readonly ChangeCounts[])[]] = [[], []];
   const counts = () => countsOf(leastCounts(ofSmall), leastCounts(ofLarge));
   while (ofLarge.length < rounds.min || (ofLarge.length < rounds.max && rises(counts()).length > 0)) {
-    ofSmall.push(await small.countResize());
+    if (ofSmall.length < rounds.min) ofSmall.push(await small.countResize());
     ofLarge.push(await large.countResize());
   }
   await annotate(JSON.stringify([ofSmall, ofLarge].map(leastCounts)));

@@ -1,4 +1,5 @@
 import { existsSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
 import type { PromisedGuest } from "@berth/claims";
 import type { GuestDisk } from "@berth/domain-xml";
 import { poolVolumes } from "@berth/drivers/driver-table";
@@ -67,7 +68,8 @@ export class PolicyService implements Service {
   #index = new DiskIndex();
   /** The promised disks that may be LVM volumes. */
   #volumes: { readonly promises: PolicyInForce["promises"]; readonly disks: readonly GuestDisk[] } | undefined;
-  #submitted = "";
+  /** The last submission by the text of each promise, in order. The protocol recognizes an unchanged one by its object. */
+  #submitted: ReadonlyMap<string, PromisedGuest> | undefined;
   /** Initially undefined, because an earlier agent run may have written other names. */
   #persistedNames: string | undefined;
   #problem = "";
@@ -151,13 +153,18 @@ export class PolicyService implements Service {
     });
     this.#report([...diagnostics, ...fleetFindings(promises, config), ...this.#conflictsOf(promises, context.disks)]);
     this.#persist(() => this.#writeNames(guests));
-    const text = JSON.stringify(guests);
-    if (text === this.#submitted) return;
-    this.#submitted = text;
+    const before = this.#submitted;
+    const submitted = new Map<string, PromisedGuest>();
+    for (const each of guests) {
+      const promised = { ...each, movable: isMovable(policy.promises.get(each.guest), config) };
+      const text = JSON.stringify(promised);
+      submitted.set(text, before?.get(text) ?? promised);
+    }
+    if (before !== undefined && isDeepStrictEqual([...before.keys()], [...submitted.keys()])) return;
+    this.#submitted = submitted;
     policy.guests = new Map(guests.map((each) => [each.guest, each]));
     events.emit("promised-guests-changed");
-    const movable = (each: PromisedGuest) => ({ ...each, movable: isMovable(policy.promises.get(each.guest), config) });
-    protocol.handle({ kind: "policy", guests: guests.map(movable) });
+    protocol.handle({ kind: "policy", guests: [...submitted.values()] });
   }
 
   async refreshPools(): Promise<void> {

@@ -6,6 +6,7 @@ import {
   evaluatePolicy,
   type HostFacts,
   type PolicyWorld,
+  type parsePolicy,
   readPolicyFile,
 } from "@berth/policy";
 import type { PolicyLoad, PolicyLoadInit } from "./policy-load-types.ts";
@@ -14,7 +15,7 @@ import type { PolicyLoad, PolicyLoadInit } from "./policy-load-types.ts";
 export interface EvaluationHooks {
   readonly onProgress?: () => void;
   readonly onCommand?: () => void;
-  readonly onLargeFile?: () => void;
+  readonly parse?: typeof parsePolicy;
 }
 
 export function evaluateFiles(
@@ -57,6 +58,7 @@ function evaluateFile(file: string, { init, facts, world, hooks }: EvaluationCon
       allowCommands: init.config.allowExecresult,
       mayBePart: init.mayBePart ?? false,
       ...(hooks.onProgress !== undefined && { onProgress: hooks.onProgress }),
+      ...(hooks.parse !== undefined && { parse: hooks.parse }),
       ...(init.bundleSequence !== undefined && { bundleSequence: [...init.bundleSequence] }),
     },
   });
@@ -64,18 +66,12 @@ function evaluateFile(file: string, { init, facts, world, hooks }: EvaluationCon
 
 /** Largest file that can be hashed within a few milliseconds. */
 const fastHashBytesMax = 8 * 1024 * 1024;
-/** Largest text that can be parsed within a few milliseconds. Parsing a file cannot be interrupted. */
-const fastParseCharsMax = 128 * 1024;
 
-function withHooks(world: PolicyWorld, { onCommand, onLargeFile }: EvaluationHooks): PolicyWorld {
+function withHooks(world: PolicyWorld, { onCommand }: EvaluationHooks): PolicyWorld {
   const { runCommand, digest } = world;
   if (onCommand === undefined || runCommand === undefined || digest === undefined) return world;
   return {
     ...world,
-    readFile: (...args) => {
-      if ((world.fileStatus(args[0])?.sizeBytes ?? 0) > fastParseCharsMax) onLargeFile?.();
-      return world.readFile(...args);
-    },
     runCommand: (...args) => {
       onCommand();
       return runCommand(...args);

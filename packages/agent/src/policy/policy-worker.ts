@@ -18,20 +18,19 @@ const idleMs = 10_000;
 let idle: { readonly thread: PolicyThread; readonly timer: NodeJS.Timeout } | undefined;
 
 /** Returns the idle thread if its heap suffices. A busy one is not awaited, because an evaluation may take minutes. */
-export async function takeThread(settings: ThreadSettings, beforeStart?: () => void): Promise<PolicyThread> {
+export async function takeThread(settings: ThreadSettings): Promise<PolicyThread> {
   const spare = takeIdle();
   if (spare !== undefined && spare.heapMib >= settings.heapMib) {
     spare.worker.ref();
     return spare;
   }
   await spare?.worker.terminate();
-  beforeStart?.();
   const file = import.meta.url.endsWith(".ts") ? "../daemon/policy-thread.ts" : "./policy-thread.mjs";
   // Imported lazily: most policies never need a worker.
   const { Worker } = await import("node:worker_threads");
   const worker = new Worker(new URL(file, import.meta.url), {
     workerData: settings,
-    resourceLimits: { maxOldGenerationSizeMb: settings.heapMib, maxYoungGenerationSizeMb: 6 },
+    resourceLimits: { maxOldGenerationSizeMb: settings.heapMib, maxYoungGenerationSizeMb: 24 },
   });
   // A request in progress has a listener of its own.
   worker.on("error", () => idle?.thread.worker === worker && takeIdle());
@@ -43,6 +42,10 @@ export function keepThread(thread: PolicyThread): void {
   void takeIdle()?.worker.terminate();
   thread.worker.unref();
   idle = { thread, timer: setTimeout(() => void takeIdle()?.worker.terminate(), idleMs).unref() };
+}
+
+export function hasIdleThread(): boolean {
+  return idle !== undefined;
 }
 
 function takeIdle(): PolicyThread | undefined {

@@ -29,9 +29,11 @@ export interface PromisedDefinition {
 const known = new WeakMap<GuestPromise, PromisedDefinition>();
 
 export function promisedDefinition(promise: GuestPromise, parse?: XmlParse): PromisedDefinition {
+  let found = known.get(promise);
+  if (found !== undefined) return found;
   const original = originalOf(promise);
-  const found = known.get(original) ?? read(original, parse);
-  known.set(original, found);
+  found = known.get(original) ?? read(original, parse);
+  known.set(original, found).set(promise, found);
   return found;
 }
 

@@ -11,7 +11,7 @@ import type { PolicyLoad, PolicyLoadInit } from "./policy-load-types.ts";
 import { takeThread } from "./policy-worker.ts";
 import { beforeEachPath, type EvaluationInputs } from "./watched-world.ts";
 
-/** Time limit for evaluation on the main thread. @default 250 ms: a lease lasts seconds */
+/** Time limit for an evaluation, or a parse, on the main thread. @default 250 ms: a lease lasts seconds */
 const mainThreadMaxMs = 250;
 const ownThreadMaxMs = 20_000;
 /** Time limit for evaluation in the worker, including commands. @default 5 minutes */
@@ -22,17 +22,19 @@ const workerMaxMib = 512;
 /** Aborts an evaluation on the main thread so that a worker can redo it. */
 export class EvaluationTooSlow extends Error {}
 
+function giveUp(): never {
+  throw new EvaluationTooSlow();
+}
+
+/** Returns a callback that aborts the work once it has kept this thread busy for too long. */
+export function timeLimit(limitMs = mainThreadMaxMs): () => void {
+  const endMs = performance.now() + limitMs;
+  return () => performance.now() > endMs && giveUp();
+}
+
 /** @param isOwnThread whether this thread has no other work, so that only what may hang needs a worker */
 export function evaluateIfFast(evaluate: (hooks: EvaluationHooks) => PolicyLoad, isOwnThread = false): PolicyLoad {
-  const endMs = performance.now() + (isOwnThread ? ownThreadMaxMs : mainThreadMaxMs);
-  const giveUp = () => {
-    throw new EvaluationTooSlow();
-  };
-  return evaluate({
-    onProgress: () => performance.now() > endMs && giveUp(),
-    onCommand: giveUp,
-    ...(!isOwnThread && { onLargeFile: giveUp }),
-  });
+  return evaluate({ onProgress: timeLimit(isOwnThread ? ownThreadMaxMs : mainThreadMaxMs), onCommand: giveUp });
 }
 
 export function withoutRiskyMounts(world: PolicyWorld): PolicyWorld {

@@ -6,6 +6,7 @@ import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
 import { PolicyMemo } from "../../src/policy/policy-memo.ts";
+import { EvaluationTooSlow } from "../../src/policy/worker-evaluation.ts";
 
 let directory: string;
 beforeEach(() => {
@@ -57,4 +58,41 @@ test("detects changes to files that the worker read", async () => {
   expect(memo.isCurrent).toBe(true);
   writeFileSync(other, "another");
   expect(memo.isCurrent).toBe(false);
+});
+
+function loadLarge(files: Record<string, string>, paddingBytes: number) {
+  for (const [name, text] of Object.entries(files))
+    writeFileSync(join(directory, name), `${text}\n${"#".repeat(paddingBytes)}\n`);
+  return loadPolicy({ files: [join(directory, "p.cf")], config, othersWait: true, avoidsWorker: true });
+}
+
+const withInput = {
+  "p.cf": 'body file control { inputs => { "more.cf" }; } bundle agent main { methods: "more"; }',
+  "more.cf": 'bundle agent more { reports: "from the input"; }',
+};
+
+test("evaluates large files without a thread, and lets other work run between them", async () => {
+  let turns = 0;
+  let immediate = setImmediate(function count() {
+    turns += 1;
+    immediate = setImmediate(count);
+  });
+  const { reports } = await loadLarge(withInput, 200_000).finally(() => clearImmediate(immediate));
+  expect(reports).toEqual(["from the input"]);
+  expect(turns).toBeGreaterThanOrEqual(4);
+});
+
+test("leaves files of more than 4 MiB together to a thread", async () => {
+  await expect(loadLarge(withInput, 2_200_000)).rejects.toBeInstanceOf(EvaluationTooSlow);
+});
+
+test("gives up the parse of one long bundle at the time limit", async () => {
+  const now = performance.now.bind(performance);
+  let readings = 0;
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => now() + 100 * readings++);
+  onTestFinished(() => clock.mockRestore());
+  // The syntax error keeps the policy from running, so only the parse can reach the limit.
+  const loading = loadLarge({ "p.cf": `bundle agent main { reports: ${'"a";'.repeat(50_000)} } }` }, 0);
+  await expect(loading).rejects.toBeInstanceOf(EvaluationTooSlow);
+  expect(readings).toBeLessThan(10);
 });

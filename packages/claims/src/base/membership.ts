@@ -12,12 +12,14 @@ export class Membership {
   readonly fleet: string;
   readonly #outbox: Outbox;
   #config: Configuration;
+  #voterIds: readonly VoterId[];
   readonly #sealedBy = new Map<HostId, Configuration>();
 
   constructor(deps: { readonly outbox: Outbox }, init: { readonly fleet: string; readonly config: Configuration }) {
     this.#outbox = deps.outbox;
     this.fleet = init.fleet;
     this.#config = init.config;
+    this.#voterIds = init.config.voters.map(({ voter }) => voter);
   }
 
   get config(): Configuration {
@@ -25,7 +27,7 @@ export class Membership {
   }
 
   get voterIds(): readonly VoterId[] {
-    return this.#config.voters.map((v) => v.voter);
+    return this.#voterIds;
   }
 
   isVoter(voter: VoterId, host: HostId): boolean {
@@ -52,6 +54,7 @@ export class Membership {
   adopt(config: Configuration): boolean {
     if (config.number <= this.#config.number) return false;
     this.#config = config;
+    this.#voterIds = config.voters.map(({ voter }) => voter);
     this.#sealedBy.clear();
     this.#outbox.persist({ kind: "config", value: config });
     this.#outbox.log({

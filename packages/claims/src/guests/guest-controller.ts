@@ -141,7 +141,6 @@ export class GuestController {
     this.#promises.replace(promised, now);
     this.feedDirty = true;
     this.hostDirty = true;
-    this.touchAll();
   }
 
   onFormerGuests(guests: readonly FormerGuest[], now: Now): void {

@@ -12,7 +12,7 @@ import { forgetFailures, retry } from "./running/runs.ts";
 import { endCondition } from "./state/conditions.ts";
 import { acceptPromise, dropPromise } from "./state/policy.ts";
 import { forgetStartFailures } from "./state/start.ts";
-import { isActive } from "./state.ts";
+import { type GuestState, isActive } from "./state.ts";
 
 export class Promises {
   readonly #context: ControllerContext;
@@ -40,8 +40,10 @@ export class Promises {
     if (this.#everPromised.delete(guest)) this.#hasChanged = true;
   }
 
+  /** A promise that is the same object as before is unchanged. */
   replace(promised: readonly PromisedGuest[], now: Now): void {
-    const { all, here, advertChanged } = this.#context;
+    const { all, here, advertChanged, touch } = this.#context;
+    const unchanged = new Set(promised.filter((p) => all.get(p.guest)?.promise === p));
     here.policySeen = true;
     this.#promised = promised;
     here.wantsPins = promised.some(runsIfPinned);
@@ -67,6 +69,15 @@ export class Promises {
     const matches = new Set(promised.filter((p) => p.eligible).map((p) => p.placementKey));
     here.matches = [...matches].sort();
     here.prefers = [...new Set(promised.flatMap((p) => p.preferred ?? []))].sort();
+    for (const g of all.values()) if (!(g.promise && unchanged.has(g.promise) && this.#isLeftToOwner(g))) touch(g);
+  }
+
+  /** Nothing that this host does about such a guest depends on the other guests' promises. */
+  #isLeftToOwner(g: GuestState): boolean {
+    const { self } = this.#context;
+    const isAbsent = g.claim.is === "free" && g.observed === undefined && g.arrival === undefined && !g.isNew;
+    const isOwned = (g.known?.owner ?? self) !== self && g.known?.next === undefined && g.vacancy === undefined;
+    return isAbsent && isOwned && g.reasonCode === undefined && this.#deletions.stageOf(g.guest) === undefined;
   }
 
   /** Applies stop orders that began or ended. Returns false if nothing changed. */

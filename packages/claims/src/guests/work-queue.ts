@@ -79,7 +79,8 @@ export class WorkQueue {
     const names = [...this.#dirty];
     this.#dirty.clear();
     if (names.length === 1) return names;
-    return names.sort((a, b) => priorityOf(all.get(b)?.promise) - priorityOf(all.get(a)?.promise));
+    const byPriority = Map.groupBy(names, (name) => priorityOf(all.get(name)?.promise));
+    return [...byPriority].sort(([a], [b]) => b - a).flatMap(([, group]) => group);
   }
 
   /** Queues a few guests at each step, so that a missed wake-up cannot stall a guest. */

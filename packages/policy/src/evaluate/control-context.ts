@@ -40,11 +40,18 @@ export function expandOutside(text: string, state: EvaluationState): string {
 }
 
 export function controlBodies(files: readonly PolicyFile[], type: string): readonly Body[] {
-  return files.flatMap(({ blocks }) =>
-    blocks.filter(
-      (block): block is Body => block.kind === "body" && block.name.text === "control" && block.bodyType.text === type,
-    ),
-  );
+  return files.flatMap((file) => {
+    const bodies = controlsOf.get(file) ?? file.blocks.filter(isControl);
+    controlsOf.set(file, bodies);
+    return bodies.filter(({ bodyType }) => bodyType.text === type);
+  });
+}
+
+/** Cached, because an evaluation asks a dozen times, and each guest adds blocks. */
+const controlsOf = new WeakMap<PolicyFile, readonly Body[]>();
+
+function isControl(block: PolicyFile["blocks"][number]): block is Body {
+  return block.kind === "body" && block.name.text === "control";
 }
 
 export function activeAttributes(body: Body, name: string, context: EvaluationContext): readonly Attribute[] {

@@ -5,6 +5,7 @@ import type { HostFacts } from "../hard-classes/host-facts.ts";
 import { systemVariables } from "../hard-classes/system-variables.ts";
 import type { PolicyFile } from "../syntax/ast.ts";
 import { checkFiles } from "../syntax/check-files.ts";
+import { type ParseResult, parsePolicy } from "../syntax/parse-policy.ts";
 import { activateAbortClasses } from "./abort-classes.ts";
 import { defineAddedClasses, warnOfIgnored } from "./agent-control.ts";
 import type { RunSink } from "./bundle-run.ts";
@@ -55,6 +56,8 @@ export interface EvaluationOptions {
   readonly mayBePart?: boolean;
   /** Called periodically during evaluation. An exception from the callback aborts the evaluation. */
   readonly onProgress?: () => void;
+  /** Lets the caller supply files that it has already parsed. @default parsePolicy */
+  readonly parse?: (text: string, file: string) => ParseResult;
 }
 
 export interface Evaluation {
@@ -97,9 +100,8 @@ export function evaluatePolicy(request: EvaluationRequest): Evaluation {
     guarded: { guests: new Map(), calls: [], done: new Set() },
   };
   const augments = loadAugments(state);
-  const loaded = loadPolicy(state, { file: request.entryFile, text: request.text }, (bundles) =>
-    preEvaluate(state, sink, bundles),
-  );
+  const entry = { file: request.entryFile, text: request.text, parse: request.options?.parse ?? parsePolicy };
+  const loaded = loadPolicy(state, entry, (bundles) => preEvaluate(state, sink, bundles));
   const part = state.mayBePart ? (hasEntryPoint(loaded.files) ? "entry" : "library") : undefined;
   for (const diagnostic of [
     ...augments.diagnostics,

@@ -1,6 +1,6 @@
 import type { Diagnostic, SourcePosition } from "@berth/model";
 import type { Body, Bundle, PolicyFile } from "../syntax/ast.ts";
-import { parsePolicy } from "../syntax/parse-policy.ts";
+import type { parsePolicy } from "../syntax/parse-policy.ts";
 import { isControlSet } from "./control-context.ts";
 import { evaluationLimits } from "./evaluation-budget.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
@@ -29,10 +29,10 @@ export const generatedHeading = "# Written by berth ";
 
 export function loadPolicy(
   state: EvaluationState,
-  entry: { readonly file: string; readonly text: string },
+  entry: { readonly file: string; readonly text: string; readonly parse: typeof parsePolicy },
   preEvaluateBundles: (bundles: readonly Bundle[]) => void,
 ): LoadedPolicy {
-  const loader = new PolicyLoader(state, preEvaluateBundles);
+  const loader = new PolicyLoader(state, entry.parse, preEvaluateBundles);
   loader.add(entry.file, entry.text, true);
   if (/(?:^|\/)promises\.cf$/.test(entry.file) && entry.text.startsWith(generatedHeading)) loader.addGenerated();
   for (let grew = true; grew; ) {
@@ -56,16 +56,18 @@ class PolicyLoader implements LoadedPolicy {
   /** Control bodies whose inputs are constant and already loaded, and so need no second check. */
   readonly #settled = new Set<Body>();
   readonly #missing: { readonly input: PolicyInput; readonly message: string }[] = [];
+  readonly #parse: typeof parsePolicy;
   readonly #state: EvaluationState;
   readonly #preEvaluate: (bundles: readonly Bundle[]) => void;
 
-  constructor(state: EvaluationState, preEvaluate: (bundles: readonly Bundle[]) => void) {
+  constructor(state: EvaluationState, parse: typeof parsePolicy, preEvaluate: (bundles: readonly Bundle[]) => void) {
+    this.#parse = parse;
     this.#preEvaluate = preEvaluate;
     this.#state = state;
   }
 
   add(file: string, text: string, isEntry: boolean): void {
-    const parsed = parsePolicy(text, file);
+    const parsed = this.#parse(text, file);
     this.files.push(parsed.ast);
     this.sources.set(file, text);
     this.#seenPaths.add(this.#identity(file));

@@ -26,6 +26,8 @@ function buildClasses(): Uint8Array {
 /** 1 for each UTF-16 code unit allowed in a word. The NaN from reading past the end of a string yields `undefined`. */
 export const wordTable = buildWordTable();
 
+export const blankTable = classes.map((bits) => ((bits & blankBit) === 0 ? 0 : 1));
+
 function buildWordTable(): Uint8Array {
   const table = new Uint8Array(0x10000).fill(1);
   for (let code = 0; code < 128; code++) table[code] = ((classes[code] ?? 0) & wordBit) === 0 ? 0 : 1;

@@ -6,7 +6,7 @@
  * value. The parser therefore asks for a guard where one is allowed ({@link Lexer.guardEnd}). All other tokens are the
  * same everywhere.
  */
-import { isBlankCode, isGuardCode, isWordCode, wordTable } from "./character-class.ts";
+import { blankTable, isGuardCode, isWordCode, wordTable } from "./character-class.ts";
 import type { DiagnosticSink } from "./diagnostic-sink.ts";
 import { MacroState } from "./macro-state.ts";
 import type { SourceText } from "./source-text.ts";
@@ -67,6 +67,8 @@ const word = /[\w\x80-\uffff]+(?::[\w\x80-\uffff]+)?/y;
 
 const punctuation: Readonly<Record<number, TokenKind>> = { 40: "(", 41: ")", 44: ",", 59: ";", 123: "{", 125: "}" };
 
+const tokensPerProgress = 4_096;
+
 export class Lexer {
   readonly source: SourceText;
   readonly text: string;
@@ -75,6 +77,9 @@ export class Lexer {
   end = 0;
   /** Offset just past the previous token. */
   previousEnd = 0;
+  /** Called after every {@link tokensPerProgress} tokens. */
+  onProgress: (() => void) | undefined;
+  #tokens = 0;
   readonly #macros: MacroState;
   #backslash = -1;
   #backslashSearchedFrom = 0;
@@ -90,13 +95,16 @@ export class Lexer {
   }
 
   advance(): void {
+    if (++this.#tokens % tokensPerProgress === 0) this.onProgress?.();
     this.previousEnd = this.end;
     const at = this.#skipBlanks(this.end);
     this.start = at;
     this.end = at + 1;
     const first = this.text.charCodeAt(at);
-    if (at >= this.text.length) this.#finish("end", at);
-    else if (wordTable[first] === 1) this.#finish("word", this.#wordEnd(at));
+    const symbol = punctuation[first];
+    if (symbol !== undefined) this.kind = symbol;
+    else if (at >= this.text.length) this.#finish("end", at);
+    else if (wordTable[first] === 1) this.#readWord();
     else if (first === code.doubleQuote || first === code.singleQuote) this.#readString(first);
     else if (first === code.backtick) this.#readBacktick();
     else this.#readPunctuation(first);
@@ -113,7 +121,7 @@ export class Lexer {
     const { text } = this;
     let at = this.end;
     let first = text.charCodeAt(at);
-    while (isBlankCode(first)) first = text.charCodeAt(++at);
+    while (blankTable[first] === 1) first = text.charCodeAt(++at);
     if (wordTable[first] === 1) return "word";
     const second = text.charCodeAt(at + 1);
     if (first === code.equals && second === code.greater) return "=>";
@@ -164,10 +172,11 @@ export class Lexer {
     if (kind === "end") this.#macros.finish();
   }
 
-  #wordEnd(from: number): number {
-    word.lastIndex = from;
+  #readWord(): void {
+    word.lastIndex = this.start;
     word.test(this.text);
-    return word.lastIndex;
+    this.kind = "word";
+    this.end = word.lastIndex;
   }
 
   #readString(quote: number): void {
@@ -206,9 +215,7 @@ export class Lexer {
 
   #readPunctuation(first: number): void {
     const second = this.text.charCodeAt(this.start + 1);
-    const symbol = punctuation[first];
-    if (symbol !== undefined) this.#finish(symbol, this.start + 1);
-    else if (first === code.equals && second === code.greater) this.#finish("=>", this.start + 2);
+    if (first === code.equals && second === code.greater) this.#finish("=>", this.start + 2);
     else if (first === code.dash && second === code.greater) this.#finish("->", this.start + 2);
     else if (first === code.colon && second === code.colon) this.#finish("::", this.start + 2);
     else if (first === code.colon) this.#finish(":", this.start + 1);

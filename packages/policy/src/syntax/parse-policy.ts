@@ -16,11 +16,15 @@ export interface ParseResult {
 /** Maximum size of a policy file in UTF-16 code units, which is enough for about 40,000 guests. */
 export const policyLengthMax = 8 * 1024 * 1024;
 
-/** Never throws, and takes linear time on any input up to {@link policyLengthMax}. `file` is used in positions. */
-export function parsePolicy(text: string, file: string): ParseResult {
+/**
+ * Takes linear time on any input up to {@link policyLengthMax}. `file` is used in positions.
+ * @param onProgress called periodically. Only an exception from it aborts the parse.
+ */
+export function parsePolicy(text: string, file: string, onProgress?: () => void): ParseResult {
   const position = { file, line: 1, column: 1 };
   const unreadable = findUnreadable(text);
   const context = new ParseContext(unreadable === undefined ? text : "", file);
+  context.lexer.onProgress = onProgress;
   const blocks: Block[] = [];
   while (context.lexer.kind !== "end") {
     const block = parseTopLevel(context);

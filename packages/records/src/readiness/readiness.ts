@@ -171,7 +171,7 @@ export class Readiness {
   #startedOrStopped(): GuestId[] {
     const before = this.#active;
     this.#active = this.#ports.activeGuests();
-    return [...without(before, this.#active), ...without(this.#active, before)];
+    return [...before.symmetricDifference(this.#active)];
   }
 
   #urgent(nowMs: number): GuestId[] {

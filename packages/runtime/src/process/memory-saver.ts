@@ -38,9 +38,15 @@ export class MemorySaver {
   }
 }
 
+/** How far the heap may grow after a collection before V8 makes the next one. The launcher sets the first value. */
+let growthPercent = 30;
+/** The same after a forced collection. It leaves room for one change of a large policy, whose garbage is released anyway. */
+const growthAfterReleasePercent = 100;
+
 function setModeInV8(isOn: boolean): void {
   if (!process.execArgv.includes("--memory-saver-mode")) return;
-  setFlagsFromString(`--${isOn ? "" : "no-"}memory-saver-mode --heap-growing-percent=${isOn ? 30 : 40}`);
+  growthPercent = isOn ? 30 : 40;
+  setFlagsFromString(`--${isOn ? "" : "no-"}memory-saver-mode --heap-growing-percent=${growthPercent}`);
 }
 
 /** Size of the old generation after the last forced collection; initially that of an agent without guests. */
@@ -51,13 +57,11 @@ const garbageBytes = 8 * 2 ** 20;
 /** An idle agent allocates so little that V8 would keep garbage for minutes: 80 MiB after starting 1,000 guests. */
 function releaseGarbage(): void {
   if (oldGenerationBytes() < collectedBytes + garbageBytes) return;
-  globalThis.gc?.({ type: "major", execution: "sync", flavor: "last-resort" });
+  if (globalThis.gc === undefined) return;
+  setFlagsFromString(`--heap-growing-percent=${growthAfterReleasePercent}`);
+  globalThis.gc({ type: "major", execution: "sync", flavor: "last-resort" });
+  setFlagsFromString(`--heap-growing-percent=${growthPercent}`);
   collectedBytes = oldGenerationBytes();
-}
-
-/** For a moment before much memory is needed. Unlike an idle agent's collection, this one keeps the compiled code. */
-export function makeRoom(): void {
-  if (oldGenerationBytes() >= collectedBytes + 2 * garbageBytes) globalThis.gc?.({ type: "major", execution: "sync" });
 }
 
 function oldGenerationBytes(): number {

@@ -6,14 +6,16 @@ import { type Diagnostic, type EnvironmentPromise, formatCount } from "@berth/mo
 import { renderDiagnostic } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
+import { largeBytesMax } from "../../policy/large-files.ts";
 import { loadPolicy } from "../../policy/policy-load.ts";
 import type { PolicyLoad } from "../../policy/policy-load-types.ts";
 import { PolicyMemo } from "../../policy/policy-memo.ts";
 import { commandEditsOf, withCommandEdits } from "../../policy/rollout/command-edits.ts";
-import { filesBelow, ownFiles, type PolicyContent, packPolicy } from "../../policy/rollout/policy-bundle.ts";
+import { filesBelow, fileTexts, ownFiles, type PolicyContent, packPolicy } from "../../policy/rollout/policy-bundle.ts";
 import { newestDocument } from "../../policy/rollout/policy-history.ts";
 import { promiseChanges } from "../../policy/rollout/promise-changes.ts";
 import { requireSameUnpacked, withUnpacked } from "../../policy/rollout/unpacked-check.ts";
+import { EvaluationTooSlow } from "../../policy/worker-evaluation.ts";
 import { wantedGuests } from "../../status/views/push-capacity.ts";
 import { type EditedPolicy, PolicyDraft } from "./policy-draft.ts";
 import { refuseCanary } from "./push-checks.ts";
@@ -28,13 +30,18 @@ export interface PolicyChange {
   readonly isPreview?: boolean;
   /** If it equals the key of the last edit of the same policy, that result is used again. */
   readonly key?: string;
+  /** If set, the edit fails with `EvaluationTooSlow` instead of blocking its thread for long. */
+  readonly isOnMainThread?: boolean;
   edit(draft: PolicyDraft): Promise<EditedPolicy>;
 }
 
 export type CheckedEdit = Awaited<ReturnType<typeof editNewest>>;
 
-/** A command makes the same edit for its dry run, its validation and its push. Its thread ends soon after that. */
+/** A command makes the same edit for its dry run, its validation and its push. */
 let lastEdit: { readonly key: string; readonly checked: Awaited<ReturnType<typeof checkEdit>> } | undefined;
+/** An evaluation depends on more than the policy's text, so a later command evaluates again. */
+const lastEditMs = 10_000;
+let expiry: NodeJS.Timeout | undefined;
 
 /** Changes nothing. @throws AgentError REFUSED, NOT_FOUND, POLICY_INVALID */
 export async function editNewest(change: PolicyChange, config: BerthConfig, hasClaims: boolean) {
@@ -42,11 +49,13 @@ export async function editNewest(change: PolicyChange, config: BerthConfig, hasC
   const newest = newestDocument(config.stateDir);
   refuseCanary(newest);
   const notes: string[] = [];
+  if (change.isOnMainThread && !(await isQuickToPack(newest))) throw new EvaluationTooSlow();
   const base = newest !== undefined && newest.entry !== null ? newest : await ownPolicy(config, hasClaims, notes);
   const key = JSON.stringify([config.stateDir, newest?.signature, base.digest, change.key]);
-  if (change.key === undefined || lastEdit?.key !== key)
-    lastEdit = { key, checked: await checkEdit(change, base, config) };
-  const { content, changes, warnings, sizes, edits } = lastEdit.checked;
+  const checked =
+    (change.key !== undefined && lastEdit?.key === key && lastEdit.checked) || (await checkEdit(change, base, config));
+  remember({ key, checked });
+  const { content, changes, warnings, sizes, edits } = checked;
   const origin = { command, job, parent: newest?.number };
   return {
     notes: [...notes, ...warnings],
@@ -62,14 +71,33 @@ export async function editNewest(change: PolicyChange, config: BerthConfig, hasC
   };
 }
 
-async function checkEdit({ guests, edit }: PolicyChange, base: PolicyContent, config: BerthConfig) {
+function remember(edit: typeof lastEdit): void {
+  lastEdit = edit;
+  clearTimeout(expiry);
+  expiry = setTimeout(() => {
+    lastEdit = undefined;
+  }, lastEditMs).unref();
+}
+
+/** A host's own files can have any size. */
+async function isQuickToPack(content: PolicyContent | undefined): Promise<boolean> {
+  if (content === undefined || content.entry === null) return false;
+  return [...(await fileTexts(content)).values()].reduce((sum, { length }) => sum + length, 0) <= largeBytesMax;
+}
+
+async function checkEdit(
+  { guests, edit, isOnMainThread = false }: PolicyChange,
+  base: PolicyContent,
+  config: BerthConfig,
+) {
   const evaluate = (content: PolicyContent) =>
     withUnpacked(content, config, (policyPath) =>
       loadPolicy({
         files: [],
         config: { ...config, policyPath },
         othersWait: true,
-        isOwnThread: true,
+        isOwnThread: !isOnMainThread,
+        avoidsWorker: isOnMainThread,
         checksOnly: guests,
       }),
     );

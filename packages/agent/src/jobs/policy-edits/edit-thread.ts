@@ -1,10 +1,11 @@
-/** The part of `edit-worker.ts` that runs in the policy thread. */
+/** The part of `edit-worker.ts` that runs in the policy thread, or on the main thread if it is quick. */
 import { AgentError, type AgentErrorCode, reasonOf } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
+import { EvaluationTooSlow } from "../../policy/worker-evaluation.ts";
 import { type CheckedEdit, editNewest, type PolicyChange } from "./edit-newest.ts";
 import { applyEdit, type GuestEdit } from "./guest-edit.ts";
 
-export interface EditRequest extends Pick<PolicyChange, "command" | "job"> {
+export interface EditRequest extends Pick<PolicyChange, "command" | "job" | "isOnMainThread"> {
   readonly config: BerthConfig;
   readonly guest: string;
   readonly edit: GuestEdit;
@@ -29,6 +30,7 @@ export function editInThread({ config, guest, edit, hasClaims, ...change }: Edit
     hasClaims,
   );
   return editing.catch((error: unknown) => {
+    if (error instanceof EvaluationTooSlow) throw error;
     const known = error instanceof AgentError ? error : undefined;
     return { code: known?.code ?? "OPERATION_FAILED", message: reasonOf(error), remedy: known?.remedy };
   });

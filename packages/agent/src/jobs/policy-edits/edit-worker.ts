@@ -1,12 +1,12 @@
-/** Edits the policy in a worker thread. Parsing and compressing a large one would stall the protocol for seconds. */
+/** Edits the policy, in a worker thread if parsing and compressing it could stall the protocol. */
 
 import { once } from "node:events";
 import { getPriority } from "node:os";
 import { AgentError } from "@berth/runtime/agent-error";
-import { makeRoom } from "@berth/runtime/process/memory-saver";
 import type { FleetAccess } from "../../operations/fleet-access.ts";
-import { keepThread, takeThread } from "../../policy/policy-worker.ts";
+import { hasIdleThread, keepThread, takeThread } from "../../policy/policy-worker.ts";
 import { newestDocument } from "../../policy/rollout/policy-history.ts";
+import { EvaluationTooSlow } from "../../policy/worker-evaluation.ts";
 import type { CheckedEdit } from "./edit-newest.ts";
 import type { EditRequest, EditResponse } from "./edit-thread.ts";
 
@@ -22,7 +22,9 @@ export async function editInWorker(
   // Listing the claims costs work for every guest, and they matter only while no pushed policy is in force.
   const isPushed = (newestDocument(request.config.stateDir)?.entry ?? null) !== null;
   const hasClaims = isPushed || (await fleet.claims()).length > 0;
-  const result = queue.then(() => ask({ ...request, hasClaims }));
+  const result = queue.then(
+    async () => (await editIfFast({ ...request, hasClaims })) ?? ask({ ...request, hasClaims }),
+  );
   queue = result.catch(() => {});
   const response = await result;
   if ("push" in response) return response;
@@ -33,11 +35,20 @@ export async function editInWorker(
   );
 }
 
+/** A new guest needs the thread, because its user data and the other guests' definitions take any time to check. */
+async function editIfFast(request: EditRequest): Promise<EditResponse | undefined> {
+  if (request.edit.kind === "new" || request.edit.kind === "clone" || hasIdleThread()) return undefined;
+  const { editInThread } = await import("./edit-thread.ts");
+  return editInThread({ ...request, isOnMainThread: true }).catch((error: unknown) => {
+    if (error instanceof EvaluationTooSlow) return undefined;
+    throw error;
+  });
+}
+
 /** The thread stays for the command's next request, and for the evaluation of the policy that it pushes. */
 async function ask(request: EditRequest): Promise<EditResponse> {
-  // The thread has the priority of an operator's command. Without `makeRoom`, its heap would come on top of what the
-  // previous change of a large policy has left.
-  const thread = await takeThread({ heapMib, priority: Math.max(0, getPriority()) }, makeRoom);
+  // The thread has the priority of an operator's command.
+  const thread = await takeThread({ heapMib, priority: Math.max(0, getPriority()) });
   thread.worker.postMessage(request);
   const [response] = await once(thread.worker, "message");
   keepThread(thread);

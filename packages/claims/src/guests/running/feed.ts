@@ -60,6 +60,7 @@ function deadManTimes({ rules, holder, membership, here }: ControllerContext): D
  */
 function isProtected(context: ControllerContext, g: GuestState): boolean {
   const { rules } = context;
+  if (g.claim.is !== "owned" && g.arrival === undefined && g.observed === undefined) return false;
   if (ownedClaim(g)?.pinState !== undefined)
     return !needsNoLease(context, g) || isSurrendering(g) || isFrozen(context, g);
   const promise = effectivePromise(g);
