@@ -21,7 +21,7 @@ import { fleetFindingCodes, fleetFindings } from "../membership/fleet-findings.t
 import { isMovable } from "../migration/context.ts";
 import { changedGuests } from "../policy/changed-guests.ts";
 import { currentCreationTag } from "../policy/current-creation-tag.ts";
-import { DiskIndex } from "../policy/disk-index.ts";
+import { type CheckedDisks, DiskIndex } from "../policy/disk-index.ts";
 import { type DefinitionSources, effectiveDefinition } from "../policy/effective-definition.ts";
 import { identityFindingCodes, identityFindings } from "../policy/identity-findings.ts";
 import type { PolicyLoad } from "../policy/policy-load-types.ts";
@@ -66,6 +66,7 @@ export class PolicyService implements Service {
   readonly #pools: ReturnType<typeof poolVolumes>;
   #volumeGroups = listedGroups();
   #index = new DiskIndex();
+  #checked: CheckedDisks | undefined;
   /** The promised disks that may be LVM volumes. */
   #volumes: { readonly promises: PolicyInForce["promises"]; readonly disks: readonly GuestDisk[] } | undefined;
   /** The last submission by the text of each promise, in order. The protocol recognizes an unchanged one by its object. */
@@ -113,7 +114,7 @@ export class PolicyService implements Service {
    * Loads the policy if any of its inputs has changed. Concurrent calls share one load.
    * @param checked the disks that the caller has just looked at for the new policy
    */
-  reload(checked?: DiskIndex): Promise<PolicyInForce> {
+  reload(checked?: CheckedDisks): Promise<PolicyInForce> {
     this.#loading ??= this.#reload(checked);
     return this.#loading;
   }
@@ -122,7 +123,7 @@ export class PolicyService implements Service {
     return this.#loader.preview(policyPath);
   }
 
-  async tryReload(checked?: DiskIndex): Promise<void> {
+  async tryReload(checked?: CheckedDisks): Promise<void> {
     await this.reload(checked).catch((error: unknown) => this.#failed(error));
   }
 
@@ -180,7 +181,7 @@ export class PolicyService implements Service {
     }, this.#batchMs);
   }
 
-  async #reload(checked: DiskIndex | undefined): Promise<PolicyInForce> {
+  async #reload(checked: CheckedDisks | undefined): Promise<PolicyInForce> {
     const { policy, events } = this.#deps;
     const before = policy.inForce;
     const loaded = await this.#loader.load(before).finally(() => {
@@ -188,7 +189,8 @@ export class PolicyService implements Service {
     });
     if (loaded !== undefined) {
       policy.inForce = loaded;
-      this.#index = checked ?? new DiskIndex();
+      this.#index = checked?.index ?? new DiskIndex();
+      this.#checked = checked;
       this.#logChange(before, loaded);
       await this.#refreshPools();
       await this.#warmCaches(loaded, checked !== undefined);
@@ -209,6 +211,7 @@ export class PolicyService implements Service {
     if (!poolsChanged && this.#volumeGroups === listedGroups()) return false;
     this.#volumeGroups = listedGroups();
     this.#conflicts = undefined;
+    this.#checked = undefined;
     return true;
   }
 
@@ -286,8 +289,10 @@ export class PolicyService implements Service {
       // Under the same policy the index may be old, and a disk that has changed must be compared with current ones.
       const index = this.#conflicts?.promises === promises ? new DiskIndex() : this.#index;
       const host = { ...storage, ...sources, index };
+      const checked = this.#checked?.promises === promises ? this.#checked : undefined;
+      this.#checked = undefined;
       const findings = [
-        ...identityFindings(promises, host),
+        ...(checked?.conflicts ?? identityFindings(promises, host)),
         ...storageFindings(promises, { ...agent, ...(home.hypervisor && { self: home.self }) }, true, host),
       ];
       this.#conflicts = { promises, disks, findings: findings.map((finding) => ({ ...finding, severity: "warning" })) };

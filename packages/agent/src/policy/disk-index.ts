@@ -1,4 +1,5 @@
 import type { GuestDisk } from "@berth/domain-xml";
+import type { Diagnostic, EnvironmentPromise } from "@berth/model";
 import { type ClassifiedDisk, classifyDisk, type DiskHost, mayBeVolume } from "@berth/storage";
 
 /** Retry interval for a disk that does not exist yet. It is long because a host has the files of only a few guests. */
@@ -8,6 +9,14 @@ interface Entry extends Pick<DiskHost, "resolveVolume" | "volumeGroups"> {
   readonly disk: ClassifiedDisk;
   /** On the `performance.now()` clock. */
   readonly expiresMs: number;
+}
+
+/** What the check of a pushed policy has found, so that putting it in force need not look again. */
+export interface CheckedDisks {
+  readonly promises: readonly EnvironmentPromise[];
+  readonly index: DiskIndex;
+  /** The result of `identityFindings`. */
+  readonly conflicts: readonly Diagnostic[];
 }
 
 /**

@@ -10,6 +10,7 @@ import { diskFenceFault, diskFenceOf, programFault } from "@berth/runtime/config
 import { FenceCoverage, type FencedDisk, isOnScsiUnits } from "@berth/storage";
 import { type CheckContext, effectiveDefinition } from "./effective-definition.ts";
 import { fencedDisk } from "./fenced-disks.ts";
+import { promisedDefinition } from "./promised-definition.ts";
 import { guestRule } from "./promised-guests.ts";
 import { originalOf } from "./unchanged-promises.ts";
 import { hasLocks, lateWriteStoppers, type ProtectionSettings } from "./write-protection.ts";
@@ -27,6 +28,20 @@ interface Settings extends ProtectionSettings, Pick<AgentConfig, "guestDefaults"
 interface Fault {
   readonly index: number;
   readonly finding: Pick<Diagnostic, "severity" | "code" | "message" | "disk">;
+}
+
+/** The findings that can refuse a pushed policy. Without a fence, only a guest with an unsafe cache can have one. */
+export function storageErrors(
+  promises: readonly EnvironmentPromise[],
+  agent: Settings,
+  host: CheckContext,
+): readonly Diagnostic[] {
+  const hasFence = agent.fencing !== undefined || diskFenceFault(agent.diskFence) !== undefined;
+  const hasUnsafeCache = (promise: EnvironmentPromise) =>
+    promise.kind === "guest" && promisedDefinition(promise).disks.some(({ cache }) => cache === "unsafe");
+  return storageFindings(hasFence ? promises : promises.filter(hasUnsafeCache), agent, true, host).filter(
+    ({ severity }) => severity === "error",
+  );
 }
 
 /** Returns at most one finding per code and guest. Outside a fleet (`isMember` is false) there is no failover. */

@@ -2,9 +2,10 @@ import type { BallotsView, GuestView, HostSummary, HostView } from "../base/host
 import { majority } from "../base/quorum.ts";
 import type { Now } from "../base/time.ts";
 import { bothPassed } from "../base/time.ts";
+import type { ClaimValue } from "../base/types.ts";
 import type { StopOrder } from "../formats/hold-messages.ts";
 import { decodeSubject, isAnnouncement, slotRegister } from "../formats/orders.ts";
-import { encodeRegister } from "../formats/registers.ts";
+import { encodeRegister, type RegisterValue } from "../formats/registers.ts";
 import { shutdownMsOf } from "../guests/actions.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { lossText } from "../guests/leaving/lost-store.ts";
@@ -62,9 +63,16 @@ export function guestView(context: ControllerContext, g: GuestState): GuestView 
     ...(g.drainWaits !== undefined && { drainWaits: g.drainWaits }),
     ...(claim.is === "owned" && g.runs.short > 1 && { crashes: g.runs.short }),
   };
-  return known === undefined
-    ? view
-    : { ...view, claim: encodeRegister({ ...known, run: { ...known.run, pin: undefined } }) };
+  return known === undefined ? view : { ...view, claim: claimValue(known) };
+}
+
+/** A claim seldom changes, and every convergence run and snapshot asks for those of all guests. */
+const claimValues = new WeakMap<RegisterValue, ClaimValue>();
+
+function claimValue(known: RegisterValue): ClaimValue {
+  const value = claimValues.get(known) ?? encodeRegister({ ...known, run: { ...known.run, pin: undefined } });
+  claimValues.set(known, value);
+  return value;
 }
 
 function pinView(context: ControllerContext, g: GuestState): Partial<GuestView> {

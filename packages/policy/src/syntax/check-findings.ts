@@ -31,6 +31,7 @@ export class CheckFindings {
 
   /** If set, the files must define every body that they use, as for cf-promises. */
   hasCommonControl = false;
+  isFull = false;
 
   /** Generally an error only if the promise affects guests and no file that was not loaded could define the name. */
   severityOfMissing(promiseType: string | undefined, code: string): Severity {
@@ -46,11 +47,7 @@ export class CheckFindings {
     return bodyType.startsWith("environment_") && this.part === undefined ? "error" : "warning";
   }
 
-  get isFull(): boolean {
-    return this.found.length >= findingsMax;
-  }
-
   add(diagnostic: Diagnostic): void {
-    if (!this.isFull) this.found.push(diagnostic);
+    if (!this.isFull) this.isFull = this.found.push(diagnostic) >= findingsMax;
   }
 }

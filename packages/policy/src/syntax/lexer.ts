@@ -36,10 +36,6 @@ export type TokenKind =
   | "::";
 
 const code = {
-  tab: 9,
-  newline: 10,
-  carriageReturn: 13,
-  blank: 32,
   doubleQuote: 34,
   hash: 35,
   dollar: 36,
@@ -97,10 +93,15 @@ export class Lexer {
   advance(): void {
     if (++this.#tokens % tokensPerProgress === 0) this.onProgress?.();
     this.previousEnd = this.end;
-    const at = this.#skipBlanks(this.end);
+    let at = this.end;
+    let first = this.text.charCodeAt(at);
+    while (blankTable[first] === 1) first = this.text.charCodeAt(++at);
+    if (first === code.hash || first === code.at) {
+      at = this.#skipComments(at);
+      first = this.text.charCodeAt(at);
+    }
     this.start = at;
     this.end = at + 1;
-    const first = this.text.charCodeAt(at);
     const symbol = punctuation[first];
     if (symbol !== undefined) this.kind = symbol;
     else if (at >= this.text.length) this.#finish("end", at);
@@ -251,19 +252,13 @@ export class Lexer {
     }
   }
 
-  #skipBlanks(from: number): number {
+  /** Also skips macros, and the blanks between all of these. */
+  #skipComments(from: number): number {
     const text = this.text;
     let at = from;
     for (;;) {
       let current = text.charCodeAt(at);
-      while (
-        current === code.blank ||
-        current === code.newline ||
-        current === code.tab ||
-        current === code.carriageReturn
-      ) {
-        current = text.charCodeAt(++at);
-      }
+      while (blankTable[current] === 1) current = text.charCodeAt(++at);
       if (current === code.hash) at = this.source.lineEnd(at);
       else if (current === code.at) {
         const after = this.#macros.skip(at);

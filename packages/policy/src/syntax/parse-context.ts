@@ -57,7 +57,9 @@ export class ParseContext {
   }
 
   takeIdentifier(): Identifier {
-    const node: Identifier = { kind: "identifier", position: this.here(), text: this.#word() };
+    const word = this.lexer.tokenText();
+    // V8 compares interned strings by address, but slices character by character.
+    const node: Identifier = { kind: "identifier", position: this.here(), text: languageWords.get(word) ?? word };
     if (node.text.length > nameLengthMax)
       this.reportHere(
         "POLICY_NAME_TOO_LONG",
@@ -65,12 +67,6 @@ export class ParseContext {
       );
     this.lexer.advance();
     return node;
-  }
-
-  /** V8 compares interned strings by address, but slices character by character. */
-  #word(): string {
-    const text = this.lexer.tokenText();
-    return languageWords.get(text) ?? text;
   }
 
   nextIs(kind: "word" | "=>" | "->" | "::" | ";" | ","): boolean {

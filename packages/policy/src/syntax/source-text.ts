@@ -17,7 +17,10 @@ export class SourceText {
 
   /** @param offset UTF-16 code units from the start, 0 up to and including the text's length */
   positionAt(offset: number): SourcePosition {
-    const index = this.#lineIndexOf(offset);
+    const starts = this.#lineStarts;
+    const last = this.#lineIndex;
+    const isOnLastLine = (starts[last] ?? 0) <= offset && offset < (starts[last + 1] ?? 0);
+    const index = isOnLastLine ? last : this.#lineIndexOf(offset);
     return { file: this.file, line: index + 1, column: offset - (this.#lineStarts[index] ?? 0) + 1 };
   }
 

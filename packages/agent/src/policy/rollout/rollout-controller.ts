@@ -18,10 +18,10 @@ import { type NoticeHandlers, retainMembers, type Service } from "../../core/ser
 import { FileWatch } from "../../membership/file-watch.ts";
 import { lockFleetFiles } from "../../membership/fleet-files.ts";
 import { diskHostFor } from "../disk-host.ts";
-import { DiskIndex } from "../disk-index.ts";
+import { type CheckedDisks, DiskIndex } from "../disk-index.ts";
 import { identityFindings } from "../identity-findings.ts";
 import type { PolicyLoad } from "../policy-load-types.ts";
-import { storageFindings } from "../storage-findings.ts";
+import { storageErrors } from "../storage-findings.ts";
 import { type FollowedPolicy, follow, readFollowed } from "./followed-policy.ts";
 import {
   documentsPath,
@@ -46,7 +46,7 @@ export interface RolloutDependencies extends Pick<HostContext, "config" | "agent
   readonly home: { readonly hypervisor: boolean };
   readonly membership: Pick<Membership, "members">;
   readonly policyService: {
-    tryReload(checked?: DiskIndex): Promise<void>;
+    tryReload(checked?: CheckedDisks): Promise<void>;
     preview(policyPath: string): Promise<PolicyLoad>;
   };
 }
@@ -244,11 +244,11 @@ export class RolloutController implements Service {
   async #tryActivate(document: PolicyDocument): Promise<void> {
     const { config, policyService } = this.#deps;
     const { number, digest, entry } = document;
-    const index = new DiskIndex();
+    let checked: CheckedDisks | undefined;
     let why: string | undefined;
     try {
       const path = entry === null ? null : await unpackDocument(config.stateDir, { ...document, entry });
-      why = await this.#problemOf(path ?? config.policyPath, index);
+      ({ why, checked } = await this.#check(path ?? config.policyPath));
       // Unpacking takes seconds on a slow disk, and a policy that was withdrawn meanwhile must not be activated.
       if (this.#target()?.signature !== document.signature) return;
       if (why === undefined) {
@@ -266,7 +266,7 @@ export class RolloutController implements Service {
         : { mark: document.signature, why: why.slice(0, 1_000), untilMs: performance.now() + retryMs };
     if (why === undefined) {
       this.#log("info", "POLICY_PUSH", `${pushText(document)} is now in force`);
-      await policyService.tryReload(index);
+      await policyService.tryReload(checked);
       await removeUnusedTrees(config.stateDir).catch((error: unknown) =>
         this.#log("warning", "POLICY_PUSH", `the files of earlier policies cannot be removed: ${reasonOf(error)}`),
       );
@@ -274,15 +274,17 @@ export class RolloutController implements Service {
     if (!isKnown) this.#broadcast();
   }
 
-  async #problemOf(policyPath: string, index: DiskIndex): Promise<string | undefined> {
+  async #check(policyPath: string): Promise<{ readonly why: string | undefined; readonly checked: CheckedDisks }> {
     const { config, agent, policyService } = this.#deps;
     const load = await policyService.preview(policyPath);
-    const disks = Object.assign(await diskHostFor(load.promises, config), { index });
-    const shared = [...identityFindings(load.promises, disks), ...storageFindings(load.promises, agent, true, disks)];
-    const error = [...load.diagnostics, ...shared].find(
+    const [{ promises }, index] = [load, new DiskIndex()];
+    const disks = Object.assign(await diskHostFor(promises, config), { index });
+    const conflicts = identityFindings(promises, disks);
+    const error = [...load.diagnostics, ...conflicts, ...storageErrors(promises, agent, disks)].find(
       ({ severity, harms }) => severity === "error" && harms !== "promise",
     );
-    return error === undefined ? undefined : `${formatPosition(error.position)}: ${error.message}`;
+    const why = error && `${formatPosition(error.position)}: ${error.message}`;
+    return { why, checked: { promises, index, conflicts } };
   }
 }
 
