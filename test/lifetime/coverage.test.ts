@@ -41,7 +41,7 @@ test("each command of the CLI is drawn or exempted", async () => {
       snapshot list, pool volumes, console, check, fmt, plan, policy status, policy pull, policy diff, policy log,
       promises, classes, fleet members, token list, keys show, doctor, debug bundle, notify, language-server, man-page,
       completion`,
-    [needsDrbd]: "pool repair, mark-replica",
+    [needsDrbd]: "pool repair, pool verify, mark-replica",
     "It is another name for a command that is drawn.": "forget, witness, keys export, keys import",
     "It runs on every host throughout a sequence.": "agent, dead-man, hook",
     "It creates another fleet.": "fleet init, demo, sim",
@@ -51,7 +51,7 @@ test("each command of the CLI is drawn or exempted", async () => {
 
 test("each job of the API is drawn or exempted", () => {
   const kinds = guestCommandSchema.options.map(({ shape }) => shape.kind.value);
-  expectCovered(kinds, sentKinds("job"), { [needsDrbd]: "repair-replicas" });
+  expectCovered(kinds, sentKinds("job"), { [needsDrbd]: "repair-replicas, verify-replicas" });
 });
 
 test("each operator command of the API is drawn or exempted", () => {

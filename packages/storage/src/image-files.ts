@@ -99,8 +99,18 @@ export function copyInto(
   to: typeof from,
   onProgress: OnProgress,
   signal: AbortSignal,
+  bytesPerSecond?: number,
 ): Promise<void> {
-  const options = [...(from.options ?? []), ...(to.options ?? []), "-n", "--target-is-zero", "-t", "writeback"];
+  const rate = bytesPerSecond === undefined ? [] : ["-r", String(bytesPerSecond)];
+  const options = [
+    ...(from.options ?? []),
+    ...(to.options ?? []),
+    ...rate,
+    "-n",
+    "--target-is-zero",
+    "-t",
+    "writeback",
+  ];
   return transfer(
     ["convert", "-p", ...options, "-f", from.format, "-O", to.format, from.path, to.path],
     onProgress,

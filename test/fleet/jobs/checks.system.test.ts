@@ -64,8 +64,13 @@ test.each([
 
 test("a client without the token is refused before its user data or files are read", async () => {
   const fields = { user_data: gzipSync("#cloud-config\n- [").toString("base64"), image: `${nasPath}/base/half.qcow2` };
-  for (const command of [newGuest("bad", fields), { kind: "repair-replicas", guest: "g1" } as const])
+  for (const command of [newGuest("bad", fields), { kind: "delete-volume", pool: "p", guest: "v" } as const])
     await expect(site.agent().jobs.plan({ command })).rejects.toMatchObject({ code: "NOT_AUTHORISED" });
+});
+
+test("root needs no token for a repair, as in release 0.4.0", async () => {
+  const { sentences } = await site.agent().jobs.plan({ command: { kind: "repair-replicas", guest: "g1" } });
+  expect(sentences).toEqual(["g1 lacks no replica in a DRBD pool."]);
 });
 
 test("a new guest gets the default size, and the next one is warned of its address", async () => {

@@ -1,8 +1,10 @@
 import * as z from "zod";
+import { rowOf } from "../jobs/commands/command-table.ts";
 import { jobRequestSchema } from "../jobs/commands/plan-job.ts";
 import { text } from "../operations/operation.ts";
 import { envelope } from "../status/items/envelope.ts";
 import { RefusedRequest } from "./api-failure.ts";
+import { isRoot } from "./root-token.ts";
 import { type Route, type RouteContext, route } from "./route.ts";
 
 function jobsOf({ agent }: RouteContext) {
@@ -42,8 +44,10 @@ export const jobRoutes: readonly Route[] = [
     summary: "a guest command; 202 with its job once that is stored, or the plan of a dry run",
     schema: jobRequestSchema,
     responses: { 200: "JobPlan", 202: "Job" },
-    handle(context, request) {
-      const { requests } = jobsOf(context);
+    async handle(context, given) {
+      const { requests, signing } = jobsOf(context);
+      const isExempt = given.policy_token === undefined && rowOf(given.command).trustsRoot && (await isRoot(context));
+      const request = isExempt ? { ...given, policy_token: signing.token } : given;
       if (request.dry_run === true) return requests.plan(request);
       context.response.statusCode = 202;
       return requests.submit(request);

@@ -17,10 +17,14 @@ export async function requireRoot(
   token: string | undefined,
   reason: string,
 ): Promise<void> {
-  const user = token === undefined ? await clientUserId(response.socket) : undefined;
-  if (user !== undefined && (user === 0 || user === process.geteuid?.())) return;
+  if (token === undefined && (await isRoot({ response }))) return;
   const refuse = (details: Pick<AgentError, "remedy">): never => {
     throw new AgentError("NOT_AUTHORISED", `${reason}, for which access to the socket is not enough`, details);
   };
   await (jobs?.signing ?? refuse({})).authorize(token, "root").catch(refuse);
+}
+
+export async function isRoot({ response }: Pick<RouteContext, "response">): Promise<boolean> {
+  const user = await clientUserId(response.socket);
+  return user !== undefined && (user === 0 || user === process.geteuid?.());
 }

@@ -45,6 +45,8 @@ import { RolloutController } from "../policy/rollout/rollout-controller.ts";
 import { recordsAcquiredDisk } from "../policy/start-resources.ts";
 import { PoolService } from "../pools/pool-service.ts";
 import { SpaceMonitor } from "../pools/space-monitor.ts";
+import { VolumeAdoption } from "../pools/volume-adoption.ts";
+import { VolumeReconciler } from "../pools/volume-reconciler.ts";
 import { HostRequirements } from "../readiness/host-requirements.ts";
 import { ReadinessService } from "../readiness/readiness-service.ts";
 import { SettingsService } from "../settings/settings-service.ts";
@@ -113,6 +115,10 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     details: new FleetDetails(base),
   };
   const services = { ...commands, jobs: createJobServices(commands, source) };
+  const volumes = new VolumeReconciler(services);
+  services.replication.volumes = volumes;
+  for (const event of ["policy-changed", "record-changed"] as const)
+    services.events.on(event, () => volumes.onGuestsChanged());
   subscribe(services);
   subscribeRecords(services);
   subscribeEndings(services);
@@ -133,6 +139,8 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     services.rebuild,
     services.settings,
     services.pools,
+    volumes,
+    new VolumeAdoption(services),
     ...working,
     services.spaceMonitor,
     services.spaceMonitor.replicated,

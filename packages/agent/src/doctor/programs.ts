@@ -45,6 +45,7 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   xorriso: { programs: "xorriso", relation: "Recommends", neededBy: seedDirectory, alternative: "genisoimage" },
   "ceph-common": { programs: "ceph rbd", relation: "Suggests" },
   curl: { programs: "curl", relation: "Suggests", neededBy: "/proc/drbd" },
+  dmsetup: { programs: "dmsetup", relation: "Suggests" },
   "drbd-utils": { programs: "drbdadm drbdmeta drbdsetup", relation: "Suggests", neededBy: "/proc/drbd" },
   genisoimage: { programs: "genisoimage", relation: "Suggests" },
   kmod: { programs: "modprobe rmmod", relation: "Suggests", neededBy: "/sbin/lvm" },

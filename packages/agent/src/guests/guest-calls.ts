@@ -85,7 +85,9 @@ const task = z.discriminatedUnion("kind", [
     pool: text.optional(),
   }),
   z.object({ kind: z.literal("move-disk"), target: newName, pool: text, id: z.guid() }),
-  z.object({ kind: z.literal("repair-replicas") }),
+  /** Repairs all of `pool`, or the volumes of the guest `of`. Release 0.4.0 knows no field, and takes the task's guest. */
+  z.object({ kind: z.literal("repair-replicas"), pool: text.optional(), of: guest.optional(), from: text.optional() }),
+  z.object({ kind: z.literal("verify-replicas"), pool: text }),
 ]);
 
 const taskPlan = z.object({

@@ -2,6 +2,21 @@ import { fleetSettingSchema } from "@berth/runtime/config/fleet-settings";
 import { replicaCalls } from "@berth/storage/volumes";
 import * as z from "zod";
 
+const pair = z.object({
+  resource: z.string(),
+  config: z.int(),
+  only: z.string().exactOptional(),
+  stale: z.string().exactOptional(),
+  isUnverified: z.literal(true).exactOptional(),
+});
+const volumeRecord = z.object({
+  guest: z.string(),
+  epoch: z.int(),
+  serial: z.int(),
+  host: z.string(),
+  pair: pair.optional(),
+});
+
 export const poolCalls = {
   ...replicaCalls,
   /** Checks a pool that is not declared yet. `ids` identify a directory, and `address` is for DRBD. */
@@ -9,11 +24,26 @@ export const poolCalls = {
     fleetSettingSchema,
     z.object({ ids: z.array(z.string()).readonly().optional(), address: z.string().optional() }),
   ],
+  /** The newest state record of a guest, or of any guest that has a volume. Hosts of release 0.4.0 lack this call. */
+  findRecord: [
+    z.object({ guest: z.string().optional(), volume: z.string().optional() }),
+    z.object({ record: volumeRecord.optional() }),
+  ],
 } as const;
 
-/** These calls erase a disk, or wait for that. */
-const slowCalls = ["createReplica", "extendReplica", "restoreReplica", "removeReplica"];
+/** These calls erase or read a disk, or wait for that. */
+const slowCalls = [
+  "createReplica",
+  "extendReplica",
+  "restoreReplica",
+  "removeReplica",
+  "shrinkReplica",
+  "digestReplica",
+];
 
 export const poolTimeoutsMs = Object.fromEntries(
-  Object.keys(poolCalls).map((call) => [call, slowCalls.includes(call) ? 86_400_000 : 50_000]),
+  Object.keys(poolCalls).map((call) => [
+    call,
+    slowCalls.includes(call) ? 86_400_000 : call === "findRecord" ? 5_000 : 50_000,
+  ]),
 );

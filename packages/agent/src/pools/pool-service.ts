@@ -10,21 +10,23 @@ import { type VolumeOwner, volumeOwner } from "@berth/records/jobs/storage/volum
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { uriOf } from "@berth/runtime/config/berth-config";
 import { type DeclaredPool, type FleetSetting, fleetValues } from "@berth/runtime/config/fleet-settings";
-import { isPoolHost, type Pool, type PoolOf } from "@berth/runtime/config/pool";
+import { isPoolHost, isSameStorage, type Pool, type PoolOf } from "@berth/runtime/config/pool";
 import { readOrUndefined } from "@berth/runtime/state/read-text";
 import { type DiskSource, diskHost, inspectDisks, runTool, type StorageHost } from "@berth/storage";
 import {
-  type CallReplica,
   CephVolumes,
   DirectoryVolumes,
   DrbdVolumes,
+  JobPromotions,
   LocalReplicas,
   type ReplicaCall,
+  type ReplicaHosts,
   readResource,
   replicaCalls,
   resourceDirectory,
   type Space,
   setGuestDiskFinder,
+  type VolumeMark,
   type Volumes,
 } from "@berth/storage/volumes";
 import type { HostContext, Membership } from "../core/host-context.ts";
@@ -37,8 +39,12 @@ import type { SettingsService } from "../settings/settings-service.ts";
 import { type BlockDeviceDependencies, GuestBlockDevices } from "./guest-block-devices.ts";
 import type { poolCalls } from "./pool-calls.ts";
 import { readVolumeHistory } from "./volume-history.ts";
+import { type VolumeRecordDependencies, VolumeRecords } from "./volume-records.ts";
 
-interface Dependencies extends Pick<HostContext, "agent" | "config">, BlockDeviceDependencies {
+interface Dependencies
+  extends Pick<HostContext, "agent" | "config">,
+    BlockDeviceDependencies,
+    Pick<VolumeRecordDependencies, "ownership" | "network"> {
   readonly membership: Membership;
   readonly settings: Pick<SettingsService, "values" | "requireAuthentic">;
   readonly storageHost: StorageHost;
@@ -67,16 +73,19 @@ export class PoolService implements Service {
   readonly fleetMark: string;
   readonly replicas: LocalReplicas;
   readonly filling = new FillingVolumes();
+  readonly promotions: JobPromotions;
+  readonly records: VolumeRecords;
+  /** Why each of this host's replicas that is down has not come up. The reconciler keeps it. */
+  readonly down = new Map<string, string>();
   readonly #deps: Dependencies;
   readonly #prepared = new WeakMap<DeclaredPool, Promise<void>>();
-  /** The DRBD volumes that have not come up since the agent started, each with the reason once it has failed. */
-  readonly #down = new Map<string, string>();
-  #starting: Promise<void> | undefined;
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
     this.fleetMark = fleetMark(dependencies.home.members);
     this.replicas = new LocalReplicas(fencePeer, this.fleetMark);
+    this.promotions = new JobPromotions(dependencies.agent.runDir);
+    this.records = new VolumeRecords(dependencies);
     const devices = new GuestBlockDevices(dependencies);
     setGuestDiskFinder(() => devices.nodes());
     for (const call of Object.keys(replicaCalls) as ReplicaCall[])
@@ -96,8 +105,6 @@ export class PoolService implements Service {
   }
 
   start(): void {
-    const { home, config } = this.#deps;
-    for (const name of home.hypervisor && !config.embedded ? this.replicas.names : []) this.#down.set(name, "");
     this.tick();
   }
 
@@ -105,9 +112,6 @@ export class PoolService implements Service {
     // The space monitor reports a pool that cannot be prepared.
     for (const declared of this.#deps.home.hypervisor ? this.declared.values() : [])
       this.prepare(declared).catch(() => {});
-    this.#starting ??= this.#startReplicas().finally(() => {
-      this.#starting = undefined;
-    });
   }
 
   /** @throws AgentError OPERATION_INVALID */
@@ -122,11 +126,11 @@ export class PoolService implements Service {
   /** Of a DRBD pool, this measures only this host's volume group. */
   async space(declared: DeclaredPool): Promise<Space | undefined> {
     const { pool } = declared;
-    await Promise.all([this.prepare(declared), this.#starting]);
+    await this.prepare(declared);
     if (pool.type !== "drbd") return this.volumes(pool).space();
     const survey = await this.replicas.surveyReplicas({ pool });
-    const down = survey.names.find((name) => this.#down.has(name));
-    if (down !== undefined) throw new AgentError("OPERATION_FAILED", `${down} is down: ${this.#down.get(down)}`);
+    const down = survey.names.find((name) => this.down.has(name));
+    if (down !== undefined) throw new AgentError("OPERATION_FAILED", `${down} is down: ${this.down.get(down)}`);
     return survey;
   }
 
@@ -138,38 +142,63 @@ export class PoolService implements Service {
         for (const place of [source.place, ...backing]) users.set(place, guest);
     const names = (await volumes.list()).toSorted();
     const ownerOf = this.ownerReader(volumes);
-    const describe = async (name: string) => ({
-      name,
-      guest: users.get(readDisk(volumes.disk(name))?.place) ?? null,
-      owner: volumeNameIn(name) === name ? await ownerOf(name).catch(() => "unknown" as const) : "unknown",
-    });
+    const describe = async (name: string) => {
+      const marks = volumeNameIn(name) === name ? await volumes.marks(name).catch(() => undefined) : undefined;
+      return {
+        name,
+        guest: users.get(readDisk(volumes.disk(name))?.place) ?? null,
+        owner: marks === undefined ? ("unknown" as const) : await ownerOf(name, marks).catch(() => "unknown" as const),
+        created_for: marks?.find(({ guest }) => guest !== undefined)?.guest ?? null,
+      };
+    };
     const items = [];
     while (names.length > 0) items.push(...(await Promise.all(names.splice(0, concurrentReads).map(describe))));
     return items;
   }
 
   /** The returned function reads the fleet's history at most once. */
-  ownerReader(volumes: Volumes): (name: string) => Promise<VolumeOwner> {
+  ownerReader(volumes: Volumes): (name: string, known?: readonly VolumeMark[]) => Promise<VolumeOwner> {
     const { home, records } = this.#deps;
     let history: ReturnType<typeof readVolumeHistory> | undefined;
-    return (name) => {
+    return (name, known) => {
       const isInHistory = async () => {
         history ??= readVolumeHistory(home.stateDir, records);
         return (await history)(readDisk(volumes.disk(name))?.place ?? name);
       };
-      const ports = { marks: () => taskOf(() => volumes.fleets(name)), isInHistory: () => taskOf(isInHistory) };
+      const fleets = async () => (known ?? (await volumes.marks(name))).map(({ fleet }) => fleet);
+      const ports = { marks: () => taskOf(fleets), isInHistory: () => taskOf(isInHistory) };
       return promiseOf(volumeOwner(ports, this.fleetMark));
     };
   }
 
-  volumes(pool: PoolOf<"rbd">): CephVolumes;
-  volumes(pool: PoolOf<"drbd">): DrbdVolumes;
-  volumes(pool: Pool): Volumes;
-  volumes(pool: Pool): Volumes {
+  /** A pool that was found by one of its volumes has the rate limit of its declaration. */
+  volumes(found: Pool): Volumes {
     const { storageHost, agent, jobRpc } = this.#deps;
-    if (pool.type === "dir") return new DirectoryVolumes(pool.path);
+    const { mibPerSecond } = this.declarationOf(found)?.pool ?? {};
+    const { mibPerSecond: _, ...storage } = found;
+    const pool = { ...storage, ...(mibPerSecond && { mibPerSecond }) };
+    if (pool.type === "dir") return new DirectoryVolumes(pool);
     if (pool.type === "rbd") return new CephVolumes(pool, storageHost, agent.runDir);
-    return new DrbdVolumes(pool, ((host, call, request) => jobRpc.call(host, call, request as never)) as CallReplica);
+    const hosts: ReplicaHosts = {
+      call: ((host, call, request) => jobRpc.call(host, call, request as never)) as ReplicaHosts["call"],
+      isMember: (host) => this.#guestHosts().includes(host),
+    };
+    return new DrbdVolumes(pool, hosts, this.promotions);
+  }
+
+  declarationOf(storage: Pool): { readonly name: string; readonly pool: Pool } | undefined {
+    const [name, declared] = [...this.declared].find(([, { pool }]) => isSameStorage(pool, storage)) ?? [];
+    return declared && { name: name ?? "", pool: declared.pool };
+  }
+
+  /** Marks the volumes of release 0.4.0 that this fleet's history names. */
+  async adopt(name: string): Promise<void> {
+    const volumes = this.volumes(await this.named(name));
+    if (volumes.adopt === undefined) return;
+    const ownerOf = this.ownerReader(volumes);
+    for (const volume of (await volumes.list()).filter((each) => volumeNameIn(each) === each))
+      if ((await volumes.marks(volume)).length === 0 && (await ownerOf(volume, [])) === "this-fleet")
+        await volumes.adopt(volume, { fleet: this.fleetMark, pool: name });
   }
 
   /** Any Ceph image is a volume, and so is a DRBD device that Berth has created. Its pool need not be declared. */
@@ -197,12 +226,6 @@ export class PoolService implements Service {
   /** The declared pool that has this file. */
   directoryOf(file = ""): Pool | undefined {
     return [...this.declared.values()].find(({ pool }) => pool.type === "dir" && pool.path === dirname(file))?.pool;
-  }
-
-  isDeclared({ group, hosts }: PoolOf<"drbd">): boolean {
-    return [...this.declared.values()].some(
-      ({ pool }) => pool.type === "drbd" && pool.group === group && hosts.every(({ host }) => isPoolHost(pool, host)),
-    );
   }
 
   /** Has each host that would use a pool check it. */
@@ -235,7 +258,7 @@ export class PoolService implements Service {
     const { pool, key } = declared;
     const uri = uriOf("kvm", this.#deps.config) ?? "";
     const prepare = async () => {
-      if (pool.type === "dir") await new DirectoryVolumes(pool.path).chooseUser(await readQemuUser(uri));
+      if (pool.type === "dir") await new DirectoryVolumes(pool).chooseUser(await readQemuUser(uri));
       if (pool.type !== "rbd" || pool.auth?.uuid === undefined) return;
       if (key === undefined) throw new AgentError("OPERATION_FAILED", "the key of the pool has not reached this host");
       await defineCephSecret(uri, pool.auth.uuid, Buffer.from(key, "base64"));
@@ -304,7 +327,9 @@ export class PoolService implements Service {
     const { agent, home } = this.#deps;
     if (!this.#guestHosts().includes(from) || (from !== home.self && !agent.remoteOrders))
       throw new AgentError("NOT_AUTHORISED", `${home.self} lets ${from} change none of its volumes`);
-    if ((call === "createReplica" || call === "restoreReplica") && !this.isDeclared(pool))
+    if (call === "digestReplica" && !isPoolHost(pool, from))
+      throw new AgentError("NOT_AUTHORISED", `${from} has no replica in that pool`);
+    if (["createReplica", "restoreReplica", "probeLink"].includes(call) && this.declarationOf(pool) === undefined)
       throw new AgentError("NOT_FOUND", `${home.self} knows no pool in the volume group ${pool.group}`);
   }
 
@@ -312,13 +337,5 @@ export class PoolService implements Service {
     return this.#deps.membership.members.members.flatMap(({ hostId, hypervisor, role }) =>
       hypervisor && role !== "observer" ? hostId : [],
     );
-  }
-
-  async #startReplicas(): Promise<void> {
-    for (const name of this.#down.keys())
-      await this.replicas.start(name).then(
-        () => this.#down.delete(name),
-        (error) => this.#down.set(name, reasonOf(error)),
-      );
   }
 }

@@ -28,7 +28,7 @@ import type { HostContext } from "../core/host-context.ts";
 import { ownIpAddresses } from "../core/host-facts/ip-addresses.ts";
 import { promiseOf, realTimers, taskOf } from "../core/tasks.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
-import { AcquiredDisks } from "./acquired-disks.ts";
+import { type AcquiredDisk, AcquiredDisks } from "./acquired-disks.ts";
 import { DiskClients } from "./disk-clients.ts";
 import type { StateRecordStore } from "./records/state-record-store.ts";
 import type { ScsiFence } from "./scsi-fence.ts";
@@ -121,6 +121,22 @@ export class DiskAccess {
     return releasing;
   }
 
+  /** The guest for which this host has acquired the disk. */
+  holderOf(place: string): GuestId | undefined {
+    return this.#acquired.guests.find((guest) => this.#acquired.of(guest).some((disk) => disk.place === place));
+  }
+
+  /** Releases a disk that its guest no longer has, unless that guest is starting or arriving. */
+  releaseDetached(guest: GuestId, place: string): Promise<void> {
+    const stack = () => this.#acquired.of(guest).filter((disk) => disk.place === place);
+    return promiseOf(
+      this.keeper.whileSettled(
+        guest,
+        taskOf(() => this.#releaseStack(guest, stack())),
+      ),
+    );
+  }
+
   #identifyClients({ name: guest, uuid }: Observation["domains"][number], nowMs: number): void {
     for (const { place, backend: name, location } of this.#acquired.of(guest)) {
       const backend = this.#table.backends.find((each) => each.name === name);
@@ -199,16 +215,12 @@ export class DiskAccess {
   }
 
   async #release(guest: GuestId): Promise<boolean> {
-    const { storageHost } = this.#deps;
     await this.#evictClients(guest);
     const stacks = Map.groupBy(this.#acquired.of(guest), ({ place }) => place);
     const failures = await Promise.all(
       [...stacks].map(async ([place, stack]) => {
         try {
-          for (const disk of stack.toReversed()) {
-            await this.#table.backends.find(({ name }) => name === disk.backend)?.release?.(disk.location, storageHost);
-            this.#acquired.remove(guest, disk);
-          }
+          await this.#releaseStack(guest, stack);
           return [];
         } catch (error) {
           return [`its disk ${place} cannot be released: ${reasonOf(error)}`];
@@ -221,6 +233,15 @@ export class DiskAccess {
       this.#reviews.delete(guest);
     } else this.#warn(guest, failure);
     return failure === undefined;
+  }
+
+  async #releaseStack(guest: GuestId, stack: readonly AcquiredDisk[]): Promise<void> {
+    for (const disk of stack.toReversed()) {
+      await this.#table.backends
+        .find(({ name }) => name === disk.backend)
+        ?.release?.(disk.location, this.#deps.storageHost);
+      this.#acquired.remove(guest, disk);
+    }
   }
 
   #acquisition({ guest, purpose, formerOwners, isClaimed }: DiskRequest): Acquisition {

@@ -39,6 +39,10 @@ export class ReplicaReader {
     return this.#replicated(sourcesOf(xml));
   }
 
+  disksAt(device: string): readonly ClassifiedDisk[] {
+    return this.#replicated([{ type: "block", place: device, servers: [] }]);
+  }
+
   /** Parses no XML, so it is cheap enough for every record of a large fleet. */
   isReplicated({ replicas, disks }: StateRecord): boolean {
     return replicas !== undefined || this.#replicated(disks.map(({ source }) => source)).length > 0;

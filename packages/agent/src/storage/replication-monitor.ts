@@ -1,18 +1,20 @@
 import type { GuestId, HostId } from "@berth/claims";
 import type { ReplicaReport } from "@berth/p2p/agent-notice";
 import { reasonOf } from "@berth/runtime/agent-error";
+import { devicePath } from "@berth/storage/volumes";
 import type { HostContext } from "../core/host-context.ts";
 import { ReplicatedValue } from "../core/replicated-value.ts";
 import type { NoticeHandlers, NoticeOf, Service } from "../core/service.ts";
+import type { VolumeReconciler } from "../pools/volume-reconciler.ts";
 import type { StateRecordStore } from "./records/state-record-store.ts";
 import type { ReplicaController } from "./replica-controller.ts";
-import type { ReplicaReader } from "./replica-reader.ts";
+import type { ReplicaPairs, ReplicaReader } from "./replica-reader.ts";
 
 interface Dependencies extends Pick<HostContext, "clock" | "network" | "domains"> {
   readonly policy: Pick<HostContext["policy"], "promises">;
   readonly records: Pick<StateRecordStore, "get">;
   readonly replicas: Pick<ReplicaController, "guests">;
-  readonly replicaReader: Pick<ReplicaReader, "disksOfRecord" | "recent">;
+  readonly replicaReader: Pick<ReplicaReader, "disksOfRecord" | "disksAt" | "recent">;
 }
 
 /** Slightly above the replica controller's poll interval, so that status needs no extra tool runs. */
@@ -23,6 +25,8 @@ const limits = { reports: 400, chars: 500 };
 /** Publishes the state of this host's replicas. A host that never had any sends nothing. */
 export class ReplicationMonitor implements Service {
   readonly handlers: NoticeHandlers;
+  /** Set once the jobs exist, on which the reconciler depends. */
+  volumes: Pick<VolumeReconciler, "watched"> = { watched: () => [] };
   readonly #deps: Dependencies;
   readonly #replicated: ReplicatedValue<"replication">;
   #notice: NoticeOf<"replication"> | undefined;
@@ -39,7 +43,7 @@ export class ReplicationMonitor implements Service {
   }
 
   tick(): void {
-    if (this.#isReading || (this.#deps.replicas.guests.size === 0 && !this.#notice?.replicas.length)) return;
+    if (this.#isReading) return;
     this.#isReading = true;
     void this.#refresh().finally(() => {
       this.#isReading = false;
@@ -56,10 +60,21 @@ export class ReplicationMonitor implements Service {
 
   async #refresh(): Promise<void> {
     const { replicas, policy, domains } = this.#deps;
-    const reports: ReplicaReport[] = [];
+    const volumes = this.volumes.watched();
+    if (volumes.length + replicas.guests.size === 0 && !this.#notice?.replicas.length) return;
+    let reports: ReplicaReport[] = [];
     const active = domains.activeGuests();
     for (const guest of [...replicas.guests])
       if (policy.promises.has(guest) || active.has(guest)) reports.push(...(await this.#read(guest)));
+    for (const { guest, resource, problem } of volumes) {
+      if (problem !== undefined) {
+        const recorded = reports.find((report) => report.resource === resource);
+        const [role, summary] = [recorded?.role ?? "secondary", problem.slice(0, limits.chars)];
+        const others = reports.filter((report) => report !== recorded);
+        reports = [...others, { guest: recorded?.guest ?? guest, resource, role, isInSync: false, summary }];
+      } else if (!reports.some((report) => report.resource === resource))
+        reports.push(...(await this.#describe(guest, [resource], this.#readVolume(resource))));
+    }
     if (reports.length === 0 && this.#notice === undefined) return;
     const ordered = reports.toSorted((a, b) => Number(a.isInSync) - Number(b.isInSync));
     this.#notice = { kind: "replication", replicas: ordered.slice(0, limits.reports) };
@@ -70,9 +85,24 @@ export class ReplicationMonitor implements Service {
     const { records, replicaReader } = this.#deps;
     const record = records.get(guest);
     if (record === undefined) return [];
+    const resources = record.replicas?.map(({ resource }) => resource) ?? ["DRBD"];
+    const read = async () => replicaReader.recent(replicaReader.disksOfRecord(record), maxAgeMs);
+    return this.#describe(guest, resources, read());
+  }
+
+  async #readVolume(name: string): Promise<ReplicaPairs> {
+    const { replicaReader } = this.#deps;
+    return replicaReader.recent(replicaReader.disksAt(devicePath(name)), maxAgeMs);
+  }
+
+  /** @param resources what is reported as unknown if the reading fails */
+  async #describe(
+    guest: GuestId,
+    resources: readonly string[],
+    reading: Promise<ReplicaPairs>,
+  ): Promise<readonly ReplicaReport[]> {
     try {
-      const pairs = await replicaReader.recent(replicaReader.disksOfRecord(record), maxAgeMs);
-      return [...pairs].map(([resource, { isUpToDate, isPeerInSync, state }]) => ({
+      return [...(await reading)].map(([resource, { isUpToDate, isPeerInSync, state }]) => ({
         guest,
         resource,
         role: state.role,
@@ -86,7 +116,6 @@ export class ReplicationMonitor implements Service {
       }));
     } catch (error) {
       const summary = reasonOf(error).slice(0, limits.chars);
-      const resources = record.replicas?.map(({ resource }) => resource) ?? ["DRBD"];
       return resources.map((resource) => ({ guest, resource, role: "unknown", isInSync: false, summary }));
     }
   }

@@ -33,6 +33,7 @@ const examples: readonly [GuestCommand, string, boolean, boolean][] = [
   [{ kind: "delete", guest, disks: true }, "delete web1", false, false],
   [{ kind: "delete-volume", guest: "v", pool: "p" }, "pool delete-volume p v", false, false],
   [{ kind: "repair-replicas", guest }, "pool repair web1", false, false],
+  [{ kind: "verify-replicas", pool: "p" }, "pool verify p", false, false],
 ];
 
 test("every row has an example", () => {

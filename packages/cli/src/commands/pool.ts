@@ -18,6 +18,7 @@ import type { PoolOptions } from "../pools/pool-options.ts";
 
 interface AddOptions extends SettingOptions, PoolOptions {
   readonly anyway?: true;
+  readonly rate?: string;
 }
 
 export function define(command: Command, session: Session): void {
@@ -30,6 +31,7 @@ export function define(command: Command, session: Session): void {
     .option("--monitors <addresses>", "rbd: the monitors, as in mon_host of ceph.conf (default: that file's)", listed)
     .option("--user <name>", "rbd: Ceph's user; a keyring can name it instead (default: libvirt)")
     .option("--key-file <file>", "rbd: that user's key, as `ceph auth get-key` prints it, or a keyring")
+    .option("--rate <size>", "the most that Berth zeroes, copies, compares or resynchronizes in a second, as 200M")
     .option("--anyway", "dir and rbd: add it although some hosts cannot use it")
     .action((name: string, source: string, options: AddOptions) => add(name, source, options, session));
   addFleetOptions(addOutcomeOption(command.command("remove")))
@@ -58,11 +60,22 @@ export function define(command: Command, session: Session): void {
       });
     });
   addChangeOptions(command.command("repair"))
-    .summary("restore a guest's replicas on a replaced disk or host")
-    .description("Restores a guest's DRBD replicas on a replaced disk or host, from the current ones.")
-    .argument("<guest>", "guest/NAME or NAME")
-    .action(async (text: string, options: SignOptions) => {
-      await runJob({ kind: "repair-replicas", guest: parseGuest(text) }, options, session);
+    .summary("restore the replicas on a replaced disk or host")
+    .description("Restores the DRBD replicas of a pool or a guest on a replaced disk or host, from the current ones.")
+    .argument("<guest>", "pool/NAME, guest/NAME or NAME")
+    .option("--from <host>", "the host whose replicas are current, where no record shows that")
+    .action(async (text: string, { from, ...options }: SignOptions & { readonly from?: string }) => {
+      const subject = text.startsWith("pool/")
+        ? ({ guest: text.slice(5), scope: "pool" } as const)
+        : { guest: parseGuest(text) };
+      await runJob({ kind: "repair-replicas", ...subject, ...(from !== undefined && { from }) }, options, session);
+    });
+  addChangeOptions(command.command("verify"))
+    .summary("compare the replicas of a pool")
+    .description("Compares the DRBD replicas of each volume of a pool, and fails if they differ. It changes nothing.")
+    .argument("<name>", "its name")
+    .action(async (pool: string, options: SignOptions) => {
+      await runJob({ kind: "verify-replicas", pool: pool.replace(/^pool\//, "") }, options, session);
     });
 }
 
@@ -72,14 +85,16 @@ const volumeView: ListView<VolumeItem> = {
     { title: "NAME", cell: ({ name }) => name },
     { title: "GUEST", cell: ({ guest }) => guest ?? "-" },
     { title: "OWNER", cell: ({ owner }) => owner ?? "unknown" },
+    { title: "CREATED-FOR", wide: true, cell: ({ created_for }) => created_for ?? "-" },
   ],
   name: ({ name }) => name,
   json: (item) => item,
 };
 
 async function add(name: string, source: string, options: AddOptions, session: Session): Promise<void> {
-  const { readPool } = await import("../pools/pool-options.ts");
-  const { pool, key } = readPool(name, source, options, (text) => session.note(`warning: ${text}.`, "yellow"));
+  const { parseRate, readPool } = await import("../pools/pool-options.ts");
+  const { pool: storage, key } = readPool(name, source, options, (text) => session.note(`warning: ${text}.`, "yellow"));
+  const pool = options.rate === undefined ? storage : { ...storage, mibPerSecond: await parseRate(options.rate) };
   const candidate = await signed(`pools.${name}`, pool, key, options, session);
   const client = await connect(options, session);
   refuseExistingPool(name, (await client.list("pools")).items);

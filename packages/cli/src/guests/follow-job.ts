@@ -2,6 +2,7 @@ import { isWarning } from "@berth/agent/core/legacy-text";
 import type { JobApi, JobRequest } from "@berth/agent/jobs/commands/plan-job";
 import { isUnderWay, type JobItem, type PushedPolicy, shortId } from "@berth/agent/status/items/job-items";
 import { jobOperation } from "@berth/agent/status/views/operations";
+import { formatDuration } from "@berth/model";
 import { AgentError, type AgentErrorCode } from "@berth/runtime/agent-error";
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
@@ -17,6 +18,14 @@ const cancellationSeconds = 15;
 const progressStep = 5;
 /** `--timeout` applies to these steps, and to a job that waits. Work on images takes as long as it takes. */
 const timedSteps: readonly JobItem["step"][] = ["policy", "retire", "undefine", "forget"];
+const measuredSteps: readonly JobItem["step"][] = [
+  "clone",
+  "new-disk",
+  "create-disk",
+  "grow-disk",
+  "move-disk",
+  "verify-replicas",
+];
 
 export function isTimed({ state, step }: JobItem): boolean {
   return state !== "running" || timedSteps.includes(step);
@@ -33,6 +42,7 @@ export async function followJob(
   const signal = session.terminal.interruptSignal();
   let job = await jobs.submit(request);
   let [printed, isFirst] = [0, true];
+  const noteOf = progressNotes();
   const poll = async () => {
     const { step } = job;
     if (!isFirst && isUnderWay(job)) job = await jobs.get(job.id);
@@ -40,7 +50,7 @@ export async function followJob(
     isFirst = false;
     for (; printed < job.log.length; printed += 1) await printEntry(job, printed, options, session);
     const left = job.reason ?? "the policy is being signed";
-    return progressOf(jobOperation(job), { left, note: progressText(job) ?? null, restartsTimeout });
+    return progressOf(jobOperation(job), { left, note: noteOf(job) ?? null, restartsTimeout });
   };
   const cancel = async () => {
     job = await cancelJob(jobs, job.id, request.operator, false, session).catch(() => job);
@@ -73,11 +83,37 @@ export function noteSentence(sentence: string, session: Session): void {
   session.note(sentence, isWarning(sentence) ? "yellow" : undefined);
 }
 
-function progressText({ state, step, host, progress, reason }: JobItem): string | undefined {
+/** The remaining time changes with every poll, so a note is repeated until its percentage has changed. */
+function progressNotes(): (job: JobItem) => string | undefined {
+  let last: { readonly text: string | undefined; readonly note: string | undefined } | undefined;
+  return (job) => {
+    const text = progressText(job);
+    const isMeasured = job.state === "running" && job.seconds_left !== undefined;
+    const note = text && isMeasured ? `${text}, about ${formatDuration(job.seconds_left ?? 0)} left` : text;
+    if (last === undefined || last.text !== text) last = { text, note };
+    return last.note;
+  };
+}
+
+function progressText({
+  state,
+  step,
+  host,
+  progress,
+  reason,
+  activity = "copying",
+  seconds_left,
+}: JobItem): string | undefined {
   if (state === "waiting") return `The job waits: ${reason}.`;
-  if (step === "clone") {
+  // Other work is shown only once it has turned out to be slow.
+  if (
+    (step === "clone" && activity === "copying") ||
+    (seconds_left !== undefined && step !== null && measuredSteps.includes(step))
+  ) {
     const percent = progressStep * Math.floor((100 * (progress ?? 0)) / progressStep);
-    return percent < 100 ? `Copying on ${host}: ${percent}%` : undefined;
+    return percent < 100
+      ? `${activity.replace(/^./, (first) => first.toUpperCase())} on ${host}: ${percent}%`
+      : undefined;
   }
   const isSilent = [...timedSteps, "stop", "start", "new-disk", null].includes(step);
   return reason ?? (isSilent ? undefined : `Working on ${host}.`);

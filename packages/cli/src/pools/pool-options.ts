@@ -3,9 +3,10 @@ import { hash } from "node:crypto";
 import { isIP } from "node:net";
 import { resolve } from "node:path";
 import type { DeclaredPool } from "@berth/runtime/config/fleet-settings";
-import { type Pool, poolName, poolSchema } from "@berth/runtime/config/pool";
+import { mibPerSecondMax, type Pool, poolName, poolSchema } from "@berth/runtime/config/pool";
 import { CliError } from "../core/cli-error.ts";
 import { usage } from "../guests/option-errors.ts";
+import { parseMib } from "../guests/sizes.ts";
 import { readCephCredentials } from "./ceph-credentials.ts";
 import { parseMonitors } from "./ceph-monitors.ts";
 
@@ -48,6 +49,13 @@ export function readPool(
   const auth = { user: client, type: "ceph", uuid };
   const pool = { type, pool: place, servers: servers?.map((server) => server.toLowerCase()) ?? [], auth };
   return { pool: checked(source, pool), key };
+}
+
+/** Returns MiB per second. */
+export async function parseRate(text: string): Promise<number> {
+  const mib = await parseMib("--rate", text.replace(/\/s$/, ""));
+  if (mib <= mibPerSecondMax) return mib;
+  throw usage(`--rate ${text} is more than DRBD can be limited to`, "Give at most 4G, or leave the option out.");
 }
 
 /** LVM's own commands also take a volume group by its directory in /dev. */

@@ -1,4 +1,5 @@
 import { type JobItem, shortId } from "@berth/agent/status/items/job-items";
+import { formatDuration } from "@berth/model";
 import type { ListView } from "../output/list-view.ts";
 
 export const jobView: ListView<JobItem> = {
@@ -10,7 +11,8 @@ export const jobView: ListView<JobItem> = {
     { title: "STATE", cell: ({ state }) => state },
     {
       title: "STEP",
-      cell: ({ step, progress }) => `${step ?? "-"}${progress === null ? "" : ` ${Math.floor(100 * progress)}%`}`,
+      cell: ({ step, progress, seconds_left: left }) =>
+        `${step ?? "-"}${progress === null ? "" : ` ${Math.floor(100 * progress)}%`}${left === undefined ? "" : `, ${formatDuration(left)} left`}`,
     },
     { title: "BY", wide: true, cell: ({ operator }) => operator },
     { title: "CREATED", wide: true, cell: ({ created_at }) => created_at.replace(/\.\d+/, "") },

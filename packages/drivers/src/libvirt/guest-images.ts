@@ -7,6 +7,7 @@ import {
   type GuestDisk,
   guestDisks,
   imageFormat,
+  mapDisks,
   newElement,
   textOf,
   withChild,
@@ -100,9 +101,9 @@ export class GuestImages {
   }
 
   /** Sets an element in the metadata of both the running guest and its next start. */
-  setNote({ prefix, namespace }: Readonly<Record<"prefix" | "namespace", string>>, xml: string): Promise<void> {
-    return this.#libvirt.domains.setMetadata(this.#domain, "element", xml, prefix, namespace, {
-      live: true,
+  async setNote({ prefix, namespace }: Readonly<Record<"prefix" | "namespace", string>>, xml: string): Promise<void> {
+    await this.#libvirt.domains.setMetadata(this.#domain, "element", xml, prefix, namespace, {
+      live: await this.isActive(),
       config: true,
     });
   }
@@ -255,6 +256,14 @@ export class GuestImages {
     const root = rootOf(await this.#libvirt.snapshots.xml({ name, domain: this.#domain }, { secure: true }));
     const definition = descend(root, "domain");
     if (definition !== undefined) await this.#libvirt.domains.define(writeXml(definition));
+  }
+
+  /** Replaces a disk in the definition of the guest's next start. */
+  async redefineDisk(target: string, change: (disk: XmlElement) => XmlElement): Promise<void> {
+    const root = rootOf(await this.#libvirt.domains.xml(this.#domain, { inactive: true, secure: true }));
+    await this.#libvirt.domains.define(
+      writeXml(mapDisks(root, (disk, each) => (each === target ? change(disk) : disk))),
+    );
   }
 
   async markCurrent(name: string): Promise<void> {

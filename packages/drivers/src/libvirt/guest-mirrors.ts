@@ -22,13 +22,13 @@ export class GuestMirrors {
   }
 
   /** @param to an existing disk of the same size */
-  begin(target: string, to: XmlElement): Promise<void> {
+  begin(target: string, to: XmlElement, bytesPerSecond?: number): Promise<void> {
     const xml = writeXml(withoutChildren(to, "target"));
     return this.#libvirt.domains.blockCopy(
       this.#domain,
       target,
       xml,
-      new Map(),
+      new Map(bytesPerSecond === undefined ? [] : [["bandwidth", bytesPerSecond]]),
       { reuseExternal: true, transientJob: true },
       noDeadline,
     );

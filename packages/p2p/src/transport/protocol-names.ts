@@ -66,6 +66,8 @@ const listedFeatures: readonly string[] = [
   "local-data-obstacles",
   // Accepts the fields `epoch` and `command` of the events in the notice `journal`.
   "event-fields",
+  // Repairs whole pools, stores the jobs that verify them, moves stopped guests, and serves the call `findRecord`.
+  "volume-objects",
 ];
 
 export const protocolFeatures: readonly string[] = [

@@ -70,7 +70,8 @@ export class JobRun<J extends Job> {
     const failure = this.#ports.failureOf(outcome.error);
     // The write also shows that this host may still recover the step.
     if (this.job.hasBegun && !isRepeatable) yield* this.save({ failure });
-    else if (!failure.isFinal && (isRepeatable || isCommitted(this.job))) yield* this.#wait(failure);
+    else if (!failure.isFinal && (isRepeatable || failure.isPassing || isCommitted(this.job)))
+      yield* this.#wait(failure);
     else yield* this.#giveUp(failure);
   }
 

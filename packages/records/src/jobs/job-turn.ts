@@ -40,6 +40,9 @@ export interface TurnPorts<J extends Job> {
 /** The job waits, or is undone, and a later turn continues it. */
 export class TurnInterrupted extends Error {}
 
+/** The step cannot begin yet. The job waits, and can still be canceled. */
+export class StepDelayed extends Error {}
+
 const watchMs = 100;
 /** A tool that was killed normally exits within this time. */
 const toolsWaitMs = 5_000;
@@ -99,7 +102,9 @@ export class JobTurn<J extends Job> {
   *begin(change: Partial<J>, isLocal: boolean): Task {
     const { self, ownClaim } = this.#ports;
     const beganUnder = isExclusive(currentStep(this.job)) ? ownClaim() : undefined;
-    yield* this.save({ ...change, hasBegun: true, beganUnder, ...(isLocal && { boundTo: self }) });
+    // The first change ends a delay. A step that is repeated until it succeeds keeps its reason.
+    const delay = isExclusive(currentStep(this.job)) && { waitsFor: undefined };
+    yield* this.save({ ...change, ...delay, hasBegun: true, beganUnder, ...(isLocal && { boundTo: self }) });
   }
 
   /** The write may have taken longer than the lease has lasted, so the turn is checked afterwards. */

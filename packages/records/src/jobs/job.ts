@@ -41,6 +41,7 @@ const traits = {
   "delete-volumes": { runsAnywhere: true },
   "move-disk": {},
   "repair-replicas": {},
+  "verify-replicas": {},
 } satisfies Record<string, StepTraits>;
 
 export type StepKind = keyof typeof traits;
@@ -58,6 +59,8 @@ export interface JobFailure {
   readonly remedy?: string | undefined;
   /** The step has changed nothing, and would be refused again. */
   readonly isFinal?: boolean | undefined;
+  /** The step has changed nothing, and its obstacle passes by itself. It is never stored. */
+  readonly isPassing?: boolean | undefined;
 }
 
 export interface Job extends JobBallot {

@@ -85,6 +85,12 @@ export class DiskKeeper<Disk extends { readonly place: string }> {
     if (!this.holds(guest)) yield* this.#queues.inTurn(guest, work);
   }
 
+  /** Runs `work` unless a start, a migration or a release is in progress. Acquisitions wait until it has finished. */
+  *whileSettled(guest: GuestId, work: Task): Task {
+    const isArriving = this.#ports.guest(guest)?.arrival !== undefined;
+    if (!this.#isBusy(guest) && !isArriving) yield* this.#queues.inTurn(guest, work);
+  }
+
   /**
    * None of the guest's disks is released during `work`. By its end, the guest must have started or failed. `acquire`
    * skips the disks that it has acquired already.

@@ -13,11 +13,13 @@ import {
   type Replicas,
   versionHost,
 } from "@berth/claims";
+import { volumeNameIn } from "@berth/domain-xml";
 import { reasonOf } from "@berth/model/reason-of";
 import type { BasePorts } from "../ports.ts";
 import { Refusal } from "../refusal.ts";
 import type { Acquire } from "../start/start-check.ts";
 import { all, attempt, immediately, run, sleep, type Task, type Timers } from "../task.ts";
+import { disksOf } from "../written-disks.ts";
 import type { ObservedPair, ObservedPairs, ReplicaPorts, ReplicatedDisk } from "./replica-ports.ts";
 
 export interface ReplicaKeeperPorts<Disk> extends ReplicaPorts<Disk>, Timers, Pick<BasePorts, "self"> {
@@ -127,7 +129,7 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
     const { records, storage, startCheck } = this.#ports;
     const record = records.get(guest);
     if (record === undefined || startCheck.waiver(guest) !== undefined) return undefined;
-    const resources = (record.replicas ?? []).map(({ resource }) => resource);
+    const resources = resourcesFor(record.xml, record.replicas ?? []);
     const isQuorum = this.#ports.modeOf(guest) === "quorum";
     const isCurrent = resources.every((resource) => this.#replicas(guest).obstacle(resource) === undefined);
     if (isQuorum && isCurrent && resources.length > 0) return undefined;
@@ -146,13 +148,13 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
   *#acquire(guest: GuestId, start: { admitted?: string }, xml: string, acquisition: Task): Task {
     const disks = this.#ports.storage.disksOfDefinition(xml);
     const key = JSON.stringify(disks.map(({ location }) => location));
-    yield* key === start.admitted ? acquisition : this.#admit(guest, disks, acquisition);
+    yield* key === start.admitted ? acquisition : this.#admit(guest, xml, disks, acquisition);
     start.admitted = key;
   }
 
-  *#admit(guest: GuestId, disks: readonly Disk[], acquisition: Task): Task {
+  *#admit(guest: GuestId, xml: string, disks: readonly Disk[], acquisition: Task): Task {
     const { startCheck } = this.#ports;
-    const recorded = this.#replicas(guest).recorded.map(({ resource }) => resource);
+    const recorded = resourcesFor(xml, this.#replicas(guest).recorded);
     if (disks.length + recorded.length === 0) return yield* acquisition;
     const pairs = yield* this.#readForStart(guest, disks);
     // Include the recorded resources: a resource that is down has no device and is missing from `pairs`.
@@ -375,4 +377,17 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
     if (this.#problems.get(subject) !== text) this.#ports.log({ level: "warning", code: "REPLICA", text });
     this.#problems.set(subject, text);
   }
+}
+
+/**
+ * Returns the recorded resources that a start with this definition needs. A pool's volume is always named in its path,
+ * so one that was detached or left by a move while the guest was off can be told from one that is merely down.
+ */
+function resourcesFor(xml: string, recorded: readonly RecordedReplicas[]): string[] {
+  const resources = recorded.map(({ resource }) => resource);
+  if (!resources.some(volumeNameIn)) return resources;
+  const places = disksOf(xml).flatMap(({ source, backing }) => [source.place, ...backing]);
+  const hasOtherDevice = places.some((place) => place.startsWith("/dev/") && volumeNameIn(place) === undefined);
+  const named = places.map(volumeNameIn);
+  return resources.filter((resource) => hasOtherDevice || !volumeNameIn(resource) || named.includes(resource));
 }

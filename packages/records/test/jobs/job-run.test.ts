@@ -9,6 +9,7 @@ const commands: Record<string, StepKind[]> = {
   "attach of an image": ["use-disk", "policy"],
   "set --pool": ["move-disk", "policy"],
   "pool repair": ["repair-replicas"],
+  "pool verify": ["verify-replicas"],
   detach: ["policy"],
   clone: ["clone", "policy"],
   "snapshot create": ["create-snapshot"],

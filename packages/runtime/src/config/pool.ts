@@ -8,10 +8,20 @@ const replicaHost = z.object({
   address: z.union([z.ipv4(), z.ipv6()], "an IP address is needed").optional(),
 });
 
+/** DRBD's highest rate. */
+export const mibPerSecondMax = 4_096;
+/** Limits zeroing, copying, comparing and resynchronizing. Release 0.4.0 ignores it. */
+const limit = { mibPerSecond: z.int().min(1).max(mibPerSecondMax).exactOptional() };
+
 export const poolSchema = z.discriminatedUnion("type", [
-  z.object({ type: z.literal("dir"), path: z.string().regex(/^(?:\/[^/$\p{Cc}]+)+$/u, "an absolute path is needed") }),
+  z.object({
+    type: z.literal("dir"),
+    ...limit,
+    path: z.string().regex(/^(?:\/[^/$\p{Cc}]+)+$/u, "an absolute path is needed"),
+  }),
   z.object({
     type: z.literal("rbd"),
+    ...limit,
     /** Ceph's pool, with its namespace if there is one. */
     pool: z.string().regex(/^\w[\w./-]*$/, "the name of a Ceph pool is needed"),
     servers: z
@@ -24,6 +34,7 @@ export const poolSchema = z.discriminatedUnion("type", [
   }),
   z.object({
     type: z.literal("drbd"),
+    ...limit,
     group: word,
     hosts: z
       .tuple([replicaHost, replicaHost], "two hosts are needed")
@@ -42,4 +53,11 @@ export function poolSource(pool: Pool): string {
 /** Whether a host that runs guests can use the pool. */
 export function isPoolHost(pool: Pool, host: string): boolean {
   return pool.type !== "drbd" || pool.hosts.some((each) => each.host === host);
+}
+
+/** Whether two pools have the same volumes. Two DRBD pools can share a volume group on one of their hosts. */
+export function isSameStorage(a: Pool, b: Pool): boolean {
+  const placesOf = (pool: Pool) =>
+    pool.type === "drbd" ? pool.hosts.map(({ host }) => host).sort() : pool.type === "rbd" ? pool.servers : [];
+  return poolSource(a) === poolSource(b) && placesOf(a).join() === placesOf(b).join();
 }

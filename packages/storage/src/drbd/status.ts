@@ -1,3 +1,4 @@
+import { formatDuration } from "@berth/model";
 import type { ReplicationState } from "../backend.ts";
 
 /** One volume, paired with one peer that has a disk. */
@@ -10,6 +11,8 @@ export interface DrbdVolumeStatus {
   readonly replication: string;
   readonly sizeKiB: number;
   readonly outOfSyncKiB: number;
+  /** DRBD's estimate for a resynchronization that takes at least another minute. */
+  readonly minutesLeft?: number;
 }
 
 export interface DrbdStatus {
@@ -33,15 +36,25 @@ const unconnected =
  * @param sizesKiB device sizes by minor number
  */
 export function parseProcDrbd(text: string, sizesKiB: ReadonlyMap<number, number>): DrbdStatus | undefined {
-  const entries = text.matchAll(/^ *(\d+): cs:(\w+) ro:(\w+)\/(\w+) ds:(\w+)\/(\w+) . (.).*\n.* oos:(\d+)/gm);
+  const entries = text.matchAll(
+    /^ *(\d+): cs:(\w+) ro:(\w+)\/(\w+) ds:(\w+)\/(\w+) . (.).*\n.* oos:(\d+)(?:\n.*\n\s*finish: (\d+):(\d+))?/gm,
+  );
   const devices = [...entries].flatMap(
-    ([, minor, state = "", role = "", peerRole = "", disk = "", peerDisk = "", io, oos]) => {
+    ([, minor, state = "", role = "", peerRole = "", disk = "", peerDisk = "", io, oos, hours, minutes]) => {
       const sizeKiB = sizesKiB.get(Number(minor));
       if (sizeKiB === undefined) return [];
       const isConnected = !unconnected.test(state);
       const replication = isConnected ? state.replace(/^Connected$/, "Established") : "Off";
       const connection = isConnected ? "Connected" : state.replace(/^WF.*/, "Connecting");
-      const volume = { disk, peerDisk, replication, sizeKiB, outOfSyncKiB: Number(oos) };
+      const minutesLeft = 60 * Number(hours) + Number(minutes);
+      const volume = {
+        disk,
+        peerDisk,
+        replication,
+        sizeKiB,
+        outOfSyncKiB: Number(oos),
+        ...(minutesLeft > 0 && { minutesLeft }),
+      };
       return [{ role, peerRole, connection, isSuspended: io === "s", volume }];
     },
   );
@@ -138,9 +151,11 @@ export function summarize({ connection, isSuspended, hasQuorum, volumes }: DrbdS
   const activities = volumes
     .map(({ replication }) => replication)
     .filter((name) => !/^(?:Established|Off)$/.test(name));
+  const minutesLeft = Math.max(0, ...volumes.map((volume) => volume.minutesLeft ?? 0));
   const disks = volumes.map(({ disk, peerDisk }) => `${disk}/${peerDisk}`);
   return [
     ...new Set([connection, ...activities, ...disks]),
+    ...(minutesLeft > 0 ? [`about ${formatDuration(60 * minutesLeft)} left`] : []),
     ...(hasQuorum === false ? ["no quorum"] : []),
     ...(isSuspended ? ["I/O suspended"] : []),
   ].join(", ");

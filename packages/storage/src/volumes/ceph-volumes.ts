@@ -8,19 +8,32 @@ import type { StorageHost } from "../backend.ts";
 import { runCephTool } from "../ceph/ceph-tool.ts";
 import { ToolError } from "../run-tool.ts";
 import { endToolsOn } from "../tool-processes.ts";
-import { fleetsIn, markText } from "./owner-mark.ts";
-import type { OpenVolume, Space, Volumes } from "./volumes.ts";
-
-export interface CephSnapshot {
-  readonly name: string;
-  readonly timestamp: string;
-}
+import { marksIn, markText, type VolumeMark } from "./owner-mark.ts";
+import {
+  bytesPerSecondOf,
+  type Capabilities,
+  type OpenVolume,
+  type Space,
+  type VolumeSnapshots,
+  type Volumes,
+} from "./volumes.ts";
 
 /** A removal or rollback takes as long as the image is large. */
 const slowMs = 86_400_000;
 const markKey = "berth.owner";
 
 export class CephVolumes implements Volumes {
+  readonly capabilities: Capabilities;
+  readonly snapshots: VolumeSnapshots = {
+    list: async (volume) => JSON.parse(await this.#run(["rbd", "snap", "ls", "--format=json", this.#image(volume)])),
+    change: async (verb, volume, ...snapshots) => {
+      const specs = snapshots.map((snapshot) => `${this.#image(volume)}@${snapshot}`);
+      await this.#run(["rbd", "snap", verb, ...specs], verb === "rollback" ? slowMs : undefined);
+    },
+    renameVolume: async (volume, to) => {
+      await this.#run(["rbd", "rename", this.#image(volume), this.#image(to)]);
+    },
+  };
   readonly #pool: PoolOf<"rbd">;
   readonly #host: StorageHost;
   readonly #runDir: string;
@@ -30,6 +43,11 @@ export class CephVolumes implements Volumes {
     this.#pool = pool;
     this.#host = host;
     this.#runDir = runDir;
+    this.capabilities = { isGrownByQemu: true, isListedEverywhere: true, bytesPerSecond: bytesPerSecondOf(pool) };
+  }
+
+  takenBytes({ usedBytes }: { readonly usedBytes: number }): number {
+    return usedBytes;
   }
 
   async space(): Promise<Space | undefined> {
@@ -63,13 +81,17 @@ export class CephVolumes implements Volumes {
     ]);
   }
 
-  async create(name: string, bytes: number, fleet: string): Promise<void> {
+  async create(name: string, bytes: number, mark: VolumeMark): Promise<void> {
     await this.#run(["rbd", "create", `--size=${bytes}B`, this.#image(name)]);
-    await this.#run(["rbd", "image-meta", "set", this.#image(name), markKey, markText(fleet)]);
+    await this.#writeMark(name, mark);
   }
 
-  async fleets(name: string): Promise<readonly string[]> {
-    return fleetsIn((await this.#run(["rbd", "image-meta", "get", this.#image(name), markKey]).catch(ifMissing)) ?? "");
+  async marks(name: string): Promise<readonly VolumeMark[]> {
+    return marksIn((await this.#readMark(name)) ?? "");
+  }
+
+  async adopt(name: string, mark: VolumeMark): Promise<void> {
+    if ((await this.#readMark(name)) === undefined) await this.#writeMark(name, mark);
   }
 
   async isIntact(name: string): Promise<boolean> {
@@ -111,18 +133,12 @@ export class CephVolumes implements Volumes {
     await this.#run(["rbd", "rm", "--no-progress", this.#image(name)], slowMs);
   }
 
-  async rename(name: string, to: string): Promise<void> {
-    await this.#run(["rbd", "rename", this.#image(name), this.#image(to)]);
+  #readMark(name: string): Promise<string | undefined> {
+    return this.#run(["rbd", "image-meta", "get", this.#image(name), markKey]).catch(ifMissing);
   }
 
-  /** Oldest first. */
-  async snapshots(name: string): Promise<readonly CephSnapshot[]> {
-    return JSON.parse(await this.#run(["rbd", "snap", "ls", "--format=json", this.#image(name)]));
-  }
-
-  async snapshot(verb: "create" | "rename" | "rollback" | "rm", name: string, ...snapshots: string[]): Promise<void> {
-    const specs = snapshots.map((snapshot) => `${this.#image(name)}@${snapshot}`);
-    await this.#run(["rbd", "snap", verb, ...specs], verb === "rollback" ? slowMs : undefined);
+  async #writeMark(name: string, mark: VolumeMark): Promise<void> {
+    await this.#run(["rbd", "image-meta", "set", this.#image(name), markKey, markText(mark)]);
   }
 
   #image(name: string): string {

@@ -1,5 +1,6 @@
 import { diskDevice } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
+import type { PoolOf } from "@berth/runtime/config/pool";
 import { classifyDisk, diskHost } from "../classify.ts";
 import * as imageFiles from "../image-files.ts";
 import { mountPointOf } from "../inspect.ts";
@@ -7,8 +8,8 @@ import { runProbe } from "../probe-process.ts";
 import { runTool, ToolError } from "../run-tool.ts";
 import { asUser, type StorageUser, setStorageUser } from "../storage-user.ts";
 import { endToolsOn } from "../tool-processes.ts";
-import { fleetsIn, markPath, markText, withMark } from "./owner-mark.ts";
-import type { Space, Volumes } from "./volumes.ts";
+import { markPath, marksIn, markText, type VolumeMark, withMark } from "./owner-mark.ts";
+import { bytesPerSecondOf, type Capabilities, type Space, type Volumes } from "./volumes.ts";
 
 /** A share can be slow to respond while a copy saturates it. */
 const busy = { timeoutMs: 60_000 };
@@ -30,10 +31,17 @@ export async function directorySpace(directory: string): Promise<Space> {
 
 /** qcow2 images in a directory that all hosts share. */
 export class DirectoryVolumes implements Volumes {
+  readonly capabilities: Capabilities;
   readonly #directory: string;
 
-  constructor(directory: string) {
-    this.#directory = directory;
+  constructor(pool: PoolOf<"dir">) {
+    this.#directory = pool.path;
+    const bytesPerSecond = bytesPerSecondOf(pool);
+    this.capabilities = { directory: pool.path, isGrownByQemu: true, isListedEverywhere: false, bytesPerSecond };
+  }
+
+  takenBytes({ usedBytes }: { readonly usedBytes: number }): number {
+    return usedBytes;
   }
 
   /** Finds the user who may write to the directory, for all later work on its images. */
@@ -75,24 +83,23 @@ export class DirectoryVolumes implements Volumes {
     return diskDevice("", this.#path(name), "qcow2");
   }
 
-  async create(name: string, bytes: number, fleet: string): Promise<void> {
+  async create(name: string, bytes: number, mark: VolumeMark): Promise<void> {
     if ((await this.list()).includes(name)) throw new AgentError("REFUSED", `${this.#path(name)} already exists`);
-    // Another fleet may read the mark as another user.
-    const script = 'rm -f -- "$1" && umask 022 && set -C && cat >"$1" && sync "$1"';
-    await runTool(["sh", "-c", script, "sh", markPath(this.#directory, name)], {
-      input: markText(fleet),
-      timeoutMs: 600_000,
-    });
+    await this.#writeMark(name, mark, 'rm -f -- "$1"');
     await imageFiles.createVolume(this.#path(name), bytes);
   }
 
-  async fleets(name: string): Promise<readonly string[]> {
+  async marks(name: string): Promise<readonly VolumeMark[]> {
     // Only this error shows that there is no mark.
     const text = await runTool(["cat", markPath(this.#directory, name)], busy).catch((error: unknown) => {
       if (error instanceof ToolError && error.output.includes("No such file")) return "";
       throw error;
     });
-    return fleetsIn(text);
+    return marksIn(text);
+  }
+
+  adopt(name: string, mark: VolumeMark): Promise<void> {
+    return this.#writeMark(name, mark, '[ ! -e "$1" ] || exit 0');
   }
 
   async isIntact(name: string): Promise<boolean> {
@@ -131,6 +138,16 @@ export class DirectoryVolumes implements Volumes {
     await this.space();
     await endToolsOn(this.#path(name));
     await imageFiles.removeDurably(withMark(this.#path(name)));
+  }
+
+  /** @param first a command that deals with an existing mark */
+  async #writeMark(name: string, mark: VolumeMark, first: string): Promise<void> {
+    // Another fleet may read the mark as another user.
+    const script = `${first} && umask 022 && set -C && cat >"$1" && sync "$1"`;
+    await runTool(["sh", "-c", script, "sh", markPath(this.#directory, name)], {
+      input: markText(mark),
+      timeoutMs: 600_000,
+    });
   }
 
   #path(name: string): string {

@@ -5,6 +5,7 @@ import { volumeNameIn } from "@berth/domain-xml";
 import { poolSchema } from "@berth/runtime/config/pool";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 import * as z from "zod";
+import { markSchema } from "./owner-mark.ts";
 
 export const resourceDirectory = "/etc/drbd.d";
 /** A volume's slot gives its port and its minor. DRBD's guide numbers handwritten resources from 7788 and from 0. */
@@ -25,6 +26,8 @@ export const resourceSchema = z.object({
     .max(slots.count - 1),
   secret: z.string().regex(/^[\da-f]{48}$/),
   bytes: z.int().positive().multipleOf(512),
+  /** Release 0.4.0 writes none. */
+  mark: markSchema.omit({ fleet: true }).optional(),
 });
 
 export type VolumeResource = z.infer<typeof resourceSchema>;

@@ -5,45 +5,53 @@ import { newElement } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { PoolOf } from "@berth/runtime/config/pool";
 import { runTool } from "../run-tool.ts";
+import { afterUdev, deviceBytes, drbdadm, replicaState } from "./drbd-device.ts";
 import { devicePath, slots, type VolumeResource } from "./drbd-resource-file.ts";
+import type { JobPromotions } from "./job-promotions.ts";
+import { requireResource } from "./local-replicas.ts";
+import { allocatedBytes } from "./logical-volumes.ts";
+import { ifOlderHost, MirroredVolumes, type ReplicaHosts } from "./mirrored-volumes.ts";
+import type { VolumeMark } from "./owner-mark.ts";
 import {
-  afterUdev,
-  allocatedBytes,
-  deviceBytes,
-  drbdadm,
-  type ReplicaCall,
-  type ReplicaRequest,
-  type ReplicaResponse,
-  replicaState,
-  requireResource,
-} from "./local-replicas.ts";
-import type { OpenVolume, Space, Volumes } from "./volumes.ts";
-
-export type CallReplica = <Call extends ReplicaCall>(
-  host: string,
-  call: Call,
-  request: ReplicaRequest<Call>,
-) => Promise<ReplicaResponse<Call>>;
+  bytesPerSecondOf,
+  type Capabilities,
+  type OpenVolume,
+  type Progress,
+  type Space,
+  type Volumes,
+} from "./volumes.ts";
 
 const waitMs = 40_000;
+const progressMs = 1_000;
 const inSync = /cs:Connected .* ds:UpToDate\/UpToDate/;
+const closedPorts = `open the TCP ports ${slots.firstPort} to ${slots.firstPort + slots.count - 1} between the hosts`;
 
 /** Volumes that two hosts mirror. Any host can list and remove them; the other methods need one of the two. */
 export class DrbdVolumes implements Volumes {
+  readonly capabilities: Capabilities;
+  readonly mirror: MirroredVolumes;
   readonly #pool: PoolOf<"drbd">;
-  readonly #call: CallReplica;
+  readonly #hosts: ReplicaHosts;
+  readonly #promotions: JobPromotions;
 
-  constructor(pool: PoolOf<"drbd">, call: CallReplica) {
+  constructor(pool: PoolOf<"drbd">, hosts: ReplicaHosts, promotions: JobPromotions) {
     this.#pool = pool;
-    this.#call = call;
+    this.#hosts = hosts;
+    this.#promotions = promotions;
+    this.mirror = new MirroredVolumes(pool, hosts);
+    this.capabilities = { isGrownByQemu: false, isListedEverywhere: false, bytesPerSecond: bytesPerSecondOf(pool) };
+  }
+
+  takenBytes({ bytes }: { readonly bytes: number }, { extentBytes }: Space): number {
+    return allocatedBytes(bytes, extentBytes);
   }
 
   async space(): Promise<Space | undefined> {
-    return (await this.#onBoth("surveyReplicas", { pool: this.#pool })).sort((a, b) => a.freeBytes - b.freeBytes)[0];
+    return (await this.mirror.surveys()).sort((a, b) => a.freeBytes - b.freeBytes)[0];
   }
 
   async list(): Promise<readonly string[]> {
-    return [...new Set((await this.#onBoth("surveyReplicas", { pool: this.#pool })).flatMap(({ names }) => names))];
+    return [...new Set((await this.mirror.surveys()).flatMap(({ names }) => names))];
   }
 
   disk(name: string) {
@@ -54,19 +62,23 @@ export class DrbdVolumes implements Volumes {
   }
 
   /** Each host marks its replica with its own fleet. */
-  async create(name: string, bytes: number): Promise<void> {
+  async create(name: string, bytes: number, { fleet: _, ...mark }: VolumeMark, progress: Progress): Promise<void> {
     const pool = this.#pool;
-    const surveys = await this.#onBoth("surveyReplicas", { pool });
+    const surveys = await this.mirror.surveys();
     const taken = new Set(surveys.flatMap(({ takenSlots }) => takenSlots));
     const free = Array.from({ length: slots.count }, (_, slot) => slot).filter((slot) => !taken.has(slot));
     if (free.length === 0) throw new AgentError("REFUSED", `all ${slots.count} ports for DRBD volumes are taken`);
     // Each host refuses a slot that it has given away. A random one makes that rare for jobs that run at the same time.
     const slot = free[randomInt(free.length)] ?? 0;
     const nodes = surveys.map(({ node }, index) => ({ name: node, address: pool.hosts[index]?.address ?? "" }));
-    const resource = { version: 1, name, pool, nodes, slot, bytes, secret: randomBytes(24).toString("hex") } as const;
-    await this.#onBoth("createReplica", resource);
-    const ports = `${slots.firstPort} to ${slots.firstPort + slots.count - 1}`;
-    await until(resource, /cs:Connected/, `its replicas do not connect; open the TCP ports ${ports} between the hosts`);
+    const secret = randomBytes(24).toString("hex");
+    const resource = { version: 1, name, pool, nodes, slot, bytes, secret, mark } as const;
+    // Erasing can take hours, and only then would DRBD try to connect.
+    const links = await this.mirror.onEach("probeLink", resource).catch(ifOlderHost);
+    if (links?.some(({ isConnected }) => isConnected) === false)
+      throw new AgentError("REFUSED", `${this.mirror.hosts.join(" and ")} cannot connect; ${closedPorts}`);
+    await this.#erasing("createReplica", resource, progress);
+    await until(resource, /cs:Connected/, `its replicas do not connect; ${closedPorts}`);
     // Both replicas hold zeros, so there is nothing to synchronize.
     await drbdadm("--", "--clear-bitmap", "new-current-uuid", `${name}/0`);
     await until(resource, inSync, "its replicas are not in sync");
@@ -75,12 +87,12 @@ export class DrbdVolumes implements Volumes {
     await drbdadm("primary", name);
   }
 
-  async fleets(name: string): Promise<readonly string[]> {
-    return (await this.replicas(name)).flatMap(({ fleet }) => fleet ?? []);
+  async marks(name: string): Promise<readonly VolumeMark[]> {
+    return (await this.mirror.replicas(name)).flatMap(({ fleet, mark }) => (fleet ? { ...mark, fleet } : []));
   }
 
   async isIntact(name: string): Promise<boolean> {
-    return (await this.replicas(name)).some(({ hasData }) => hasData);
+    return (await this.mirror.replicas(name)).some(({ hasData }) => hasData);
   }
 
   async seal(name: string, isInUse: boolean): Promise<void> {
@@ -92,78 +104,65 @@ export class DrbdVolumes implements Volumes {
 
   /** Promotes this replica for the time, which DRBD refuses if the other is primary. */
   async open(name: string): Promise<OpenVolume> {
-    const wasPrimary = requireInSync(requireResource(name)).includes("ro:Primary");
-    if (!wasPrimary) await drbdadm("primary", name);
-    return {
-      path: devicePath(name),
-      format: "raw",
-      [Symbol.asyncDispose]: async () => (wasPrimary ? undefined : afterUdev("secondary", name)),
-    };
+    this.#requireInSync(name);
+    await using stack = new AsyncDisposableStack();
+    if (!replicaState(requireResource(name)).includes("ro:Primary")) {
+      stack.use(this.#promotions.begin(name));
+      await drbdadm("primary", name);
+      stack.defer(() => afterUdev("secondary", name));
+    }
+    const opened = stack.move();
+    return { path: devicePath(name), format: "raw", [Symbol.asyncDispose]: () => opened.disposeAsync() };
   }
 
   async size(name: string): Promise<number> {
     return deviceBytes(requireResource(name));
   }
 
-  /** For each host, its replica and the space that a growth would take there. */
-  async surveyGrowth(name: string, bytes: number) {
-    const surveys = await this.#onBoth("surveyReplicas", { pool: this.#pool });
-    const size = await this.size(name);
-    return (await this.replicas(name)).map((replica, index) => {
-      const { freeBytes = 0, extentBytes } = surveys[index] ?? {};
-      return {
-        ...replica,
-        freeBytes,
-        neededBytes: allocatedBytes(bytes, extentBytes) - allocatedBytes(size, extentBytes),
-      };
-    });
-  }
-
-  async grow(name: string, bytes: number): Promise<void> {
+  async grow(name: string, bytes: number, progress: Progress): Promise<void> {
     if ((await this.size(name)) >= bytes) return;
-    const resource = { ...requireResource(name), bytes };
-    requireInSync(resource);
-    await this.#onBoth("extendReplica", resource);
+    const resource = { ...requireResource(name), pool: this.#pool, bytes };
+    this.#requireInSync(name);
+    await this.#erasing("extendReplica", resource, progress);
     // A replica may fail to attach while its file states a size that DRBD has not taken yet. Erasing can take hours,
     // so both agents and both replicas are checked again before the files change.
-    await this.replicas(name);
+    await this.mirror.replicas(name);
     await using _primary = await this.open(name);
-    await this.#onBoth("describeReplica", resource);
+    await this.mirror.onEach("describeReplica", resource);
     await drbdadm("--", "--assume-clean", "resize", name);
     await until(resource, inSync, "it has not grown");
   }
 
   /** The primary goes first, because it would call the handler if its peer left. */
   async remove(name: string): Promise<void> {
-    const replicas = await this.replicas(name);
+    const replicas = await this.mirror.replicas(name);
     for (const { host } of replicas.sort((a, b) => Number(b.isPrimary) - Number(a.isPrimary)))
-      await this.#call(host, "removeReplica", { pool: this.#pool, name });
+      await this.#hosts.call(host, "removeReplica", { pool: this.#pool, name });
   }
 
-  async replicas(name: string) {
-    const found = await this.#onBoth("readReplica", { pool: this.#pool, name });
-    return found.map((replica, index) => ({ ...replica, host: this.#pool.hosts[index]?.host ?? "" }));
+  /** Reports the progress of the slower host. A cancellation, or one host's failure, stops both. */
+  async #erasing(call: "createReplica" | "extendReplica", resource: VolumeResource, progress: Progress): Promise<void> {
+    const { signal, onProgress } = progress;
+    const { members } = this.mirror;
+    const failures: unknown[] = [];
+    const calls = members.map((host) => this.#hosts.call(host, call, resource).catch((error) => failures.push(error)));
+    const ended = Promise.all(calls).then(() => true);
+    while (!(await Promise.race([ended, delay(progressMs, false, { ref: false })]))) {
+      const request = { pool: this.#pool, name: resource.name, stop: signal.aborted || failures.length > 0 };
+      const answers = await Promise.all(
+        members.map((host) => this.#hosts.call(host, "followErasure", request).catch(() => undefined)),
+      );
+      const fractions = answers.flatMap((answer) => answer?.fraction ?? []);
+      if (fractions.length > 0) onProgress(Math.min(...fractions));
+    }
+    signal.throwIfAborted();
+    if (failures.length > 0) throw failures[0];
   }
 
-  async restore(host: string, resource: VolumeResource): Promise<void> {
-    await this.#call(host, "restoreReplica", resource);
+  #requireInSync(name: string): void {
+    const why = this.mirror.whyNotInSync(name);
+    if (why !== undefined) throw new AgentError("OPERATION_FAILED", why);
   }
-
-  /** Waits for both hosts even if one fails, so that no cleanup overtakes the other's work. */
-  async #onBoth<Call extends ReplicaCall>(call: Call, request: ReplicaRequest<Call>): Promise<ReplicaResponse<Call>[]> {
-    const calls = this.#pool.hosts.map(({ host }) => this.#call(host, call, request));
-    await Promise.allSettled(calls);
-    return Promise.all(calls);
-  }
-}
-
-function requireInSync(resource: VolumeResource): string {
-  const state = replicaState(resource);
-  if (inSync.test(state)) return state;
-  throw new AgentError(
-    "OPERATION_FAILED",
-    `the replicas of ${resource.name} are not in sync (${state || "it is down"})`,
-  );
 }
 
 async function until(resource: VolumeResource, state: RegExp, problem: string): Promise<void> {

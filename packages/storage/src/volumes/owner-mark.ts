@@ -1,18 +1,29 @@
-/** The mark with which a file or a Ceph image states its fleet. Later releases may add fields to it. */
+/** The mark with which a volume states whose it is. Later releases may add fields to it. */
 import { dirname } from "node:path";
 import { volumeNameIn } from "@berth/domain-xml";
 import * as z from "zod";
 import { attempt } from "../kernel-files.ts";
 
-const markSchema = z.object({ version: z.int(), fleet: z.string() });
+/** The mark of an adopted volume has only the fleet. */
+export const markSchema = z.object({
+  fleet: z.string(),
+  pool: z.string().optional(),
+  /** The guest for which the volume was created. A guest that is not defined yet has no UUID. */
+  guest: z.string().optional(),
+  uuid: z.string().optional(),
+  /** The hosts that have a replica. */
+  hosts: z.array(z.string()).readonly().optional(),
+});
 
-export function markText(fleet: string): string {
-  return JSON.stringify({ version: 1, fleet });
+export type VolumeMark = z.infer<typeof markSchema>;
+
+export function markText(mark: VolumeMark): string {
+  return JSON.stringify({ version: 1, ...mark });
 }
 
-/** A missing or damaged mark states no fleet. */
-export function fleetsIn(text: string): readonly string[] {
-  return attempt(() => [markSchema.parse(JSON.parse(text)).fleet]) ?? [];
+/** A missing or damaged mark states nothing. */
+export function marksIn(text: string): readonly VolumeMark[] {
+  return attempt(() => [markSchema.parse(markSchema.extend({ version: z.int() }).parse(JSON.parse(text)))]) ?? [];
 }
 
 export function markPath(directory: string, volume: string): string {

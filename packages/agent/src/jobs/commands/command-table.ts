@@ -7,7 +7,8 @@ import { deleteGuest } from "./delete.ts";
 import { detach } from "./detach.ts";
 import type { CommandRow } from "./guest-command.ts";
 import { newGuest } from "./new.ts";
-import { deleteVolume, repairReplicas } from "./pools.ts";
+import { deleteVolume } from "./pools.ts";
+import { repairReplicas, verifyReplicas } from "./replicas.ts";
 import { set } from "./set.ts";
 import { createSnapshot, deleteSnapshot, revertSnapshot } from "./snapshot.ts";
 
@@ -23,6 +24,7 @@ const rows = [
   deleteGuest,
   deleteVolume,
   repairReplicas,
+  verifyReplicas,
 ] as const;
 
 type Request = (typeof rows)[number]["request"];

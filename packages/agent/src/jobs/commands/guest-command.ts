@@ -22,10 +22,14 @@ export interface CommandRow<Request extends z.ZodObject = z.ZodObject, Checked =
   /** The agent applies it before it authorizes the request, so it must parse nothing large and open no path. */
   readonly request: Request;
   readonly right: Right;
+  /** A client that runs as root needs no token, because scripts for release 0.4.0 send none. */
+  readonly trustsRoot?: true;
   /** The command as typed after `berth`, without options. */
   text(command: z.infer<Request>): string;
   /** The names that no other job may use meanwhile. The first is the job's guest. */
   guests(command: z.infer<Request>): [string, ...string[]];
+  /** Returns the same command under a name of its own, if it may run while the guest has a job that waits. */
+  besideWaitingJob?(command: z.infer<Request>): z.infer<Request>;
   /** Every step that the plan can have. They decide whether the command needs a quorum, and waits for other jobs. */
   steps(command: z.infer<Request>): readonly StepKind[];
   /** Refuses what is unsafe, and fills in the defaults. @throws AgentError */

@@ -13,6 +13,16 @@ export async function knowsPools(host: string, fleet: FleetAccess): Promise<bool
   return snapshot.pools !== undefined && !membersWithout("fleet-settings", snapshot).includes(host);
 }
 
+/** @throws AgentError REFUSED unless every member has the calls and the jobs of `volume-objects` */
+export async function requireUpgraded(what: string, fleet: FleetAccess, otherwise = ""): Promise<void> {
+  const older = membersWithout("volume-objects", await fleet.snapshot());
+  if (older.length > 0)
+    throw refusal(
+      `${what} needs release 0.5.0 on every host`,
+      `Upgrade Berth on ${older.join(", ")}. ${otherwise}`.trim(),
+    );
+}
+
 /** Returns a reachable host of the pool: `wanted` if that is given, and otherwise preferably this one. */
 export async function poolHost(name: string, fleet: FleetAccess, wanted?: string): Promise<string> {
   const { pools = new Map(), self } = await fleet.snapshot();
@@ -48,22 +58,11 @@ export const deleteVolume = commandRow({
   },
 });
 
-export const repairReplicas = commandRow({
-  ...onGuest("repair-replicas", {}),
-  summary: "Overwrites the other host's replicas of a guest's volumes with those of the guest's host.",
-  right: "root",
-  text: ({ guest }) => `pool repair ${guest}`,
-  steps: () => ["repair-replicas"],
-  async plan({ guest: name }, { fleet }) {
-    const guest = await RemoteGuest.find(name, fleet);
-    const { plan, step } = await planTask(guest, { kind: "repair-replicas" });
-    return { host: guest.host, sentences: plan.sentences, steps: [step] };
-  },
-});
-
 export async function planMove(guest: RemoteGuest, pool: string, id: string): Promise<PlannedCommand> {
   await poolHost(pool, guest.fleet, guest.host);
-  const targets = (await guest.details()).disks.flatMap(({ writable, target }) => (writable ? target : []));
+  const { active, disks: present } = await guest.details();
+  if (!active) await requireUpgraded(`the move of a guest that is off`, guest.fleet, `Or start ${guest.name} first.`);
+  const targets = present.flatMap(({ writable, target }) => (writable ? target : []));
   const planned = await Promise.all(
     targets.map(async (key) => ({ key, ...(await planTask(guest, { kind: "move-disk", target: key, pool, id })) })),
   );

@@ -11,7 +11,14 @@ import { notFound, refusal } from "../../operations/host-checks.ts";
 import { membersWithout } from "../../operations/member-checks.ts";
 import { anonymous, type Operations } from "../../operations/operations.ts";
 import { type JobItem, shortId } from "../../status/items/job-items.ts";
-import { commandText, guestsOf, mayOnlyPush, rowOf, waitsForOtherJobs } from "../commands/command-table.ts";
+import {
+  commandText,
+  type GuestCommand,
+  guestsOf,
+  mayOnlyPush,
+  rowOf,
+  waitsForOtherJobs,
+} from "../commands/command-table.ts";
 import type { JobPlan } from "../commands/job-plan.ts";
 import { type JobApi, type JobRequest, planJob } from "../commands/plan-job.ts";
 import { requireDeliverable, whyOutdated } from "../policy-edits/push-checks.ts";
@@ -121,21 +128,31 @@ export class JobRequests implements JobApi {
 
   #plan(request: JobRequest, isDryRun = false): ReturnType<typeof planJob> {
     const { config, fleet, home, jobSigning } = this.#deps;
-    const { command, operator = anonymous } = request;
-    return this.#auditingRefusal(operator, commandText(command), home.self, async () => {
-      const signer = await jobSigning.authorize(request.policy_token, rowOf(command).right);
-      await this.#refresh(guestsOf(command));
+    const { operator = anonymous } = request;
+    return this.#auditingRefusal(operator, commandText(request.command), home.self, async () => {
+      const signer = await jobSigning.authorize(request.policy_token, rowOf(request.command).right);
+      await this.#refresh(guestsOf(request.command));
+      const command = this.#besideWaitingJob(request.command);
       const id = this.#sameDeletion(request)?.id ?? request.id;
       if (!isDryRun || !waitsForOtherJobs(command)) this.#refuseDuringOthers(guestsOf(command), id);
       const snapshot = await fleet.snapshot();
       // Without a quorum, a job is accepted only where `berth policy edit` would succeed now.
       if (!mayOnlyPush(command) || whyOutdated(home.stateDir, snapshot) !== undefined) requireJobQuorum(snapshot);
-      const { plan, job } = await planJob({ ...request, id, operator }, fleet, async () => config);
+      const { plan, job } = await planJob({ ...request, command, id, operator }, fleet, async () => config);
       checkJob(job, snapshot, plan.effects.length > 0);
       if (plan.policy === undefined) return { plan, job };
       await requireDeliverable(plan.policy, signer, home.stateDir, fleet.rollout);
       return { plan, job: signer === undefined ? { ...job, grant: jobSigning.grant(job) } : job };
     });
+  }
+
+  /** A waiting job must not block the repair that it waits for. */
+  #besideWaitingJob(command: GuestCommand): GuestCommand {
+    const [guest = ""] = guestsOf(command);
+    const isBlocked = this.#deps.jobList.open.some(
+      ({ guests, state }) => state === "waiting" && guests.includes(guest),
+    );
+    return isBlocked ? ((rowOf(command).besideWaitingJob?.(command) ?? command) as GuestCommand) : command;
   }
 
   #refuseDuringOthers(guests: readonly string[], id: string | undefined): void {

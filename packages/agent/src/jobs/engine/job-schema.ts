@@ -1,6 +1,6 @@
 /** Version 1 of a job, as hosts store and send it. */
 import { currentStep, type JobFailure, type StepKind, stepTraits } from "@berth/records/jobs/job";
-import { TurnInterrupted } from "@berth/records/jobs/job-turn";
+import { StepDelayed, TurnInterrupted } from "@berth/records/jobs/job-turn";
 import { AgentError, type AgentErrorCode, reasonOf } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import { guestCalls } from "../../guests/guest-calls.ts";
@@ -84,7 +84,13 @@ export const jobSchema = ballotSchema.extend({
 export const entrySchema = z.object({ job: jobSchema, promised: ballotSchema });
 
 /** What only the host that is running a job knows. `left` says what the current step awaits. */
-export const progressSchema = z.object({ fraction: z.number().optional(), left: text.optional() });
+export const progressSchema = z.object({
+  fraction: z.number().optional(),
+  left: text.optional(),
+  /** Release 0.4.0 sends neither of these. */
+  activity: text.optional(),
+  secondsLeft: z.number().optional(),
+});
 
 export type JobStep = z.infer<typeof stepSchema>;
 export type GuestJob = z.infer<typeof jobSchema>;
@@ -114,6 +120,8 @@ export function jobItem(job: GuestJob, progress?: JobProgress): JobItem {
     steps: job.steps.map(({ kind }) => kind),
     step: isOver ? null : (currentStep(job) ?? null),
     progress: progress?.fraction ?? null,
+    ...(progress?.activity !== undefined && { activity: progress.activity }),
+    ...(progress?.secondsLeft !== undefined && { seconds_left: progress.secondsLeft }),
     reason: (isOver ? error?.message : (waitsFor ?? progress?.left)) ?? null,
     error,
     log,
@@ -125,6 +133,7 @@ const finalCodes: readonly AgentErrorCode[] = ["REFUSED", "NOT_FOUND", "POLICY_I
 
 export function failureOf(error: unknown): JobFailure {
   if (error instanceof TurnInterrupted) return { code: "ABORTED", message: error.message };
+  if (error instanceof StepDelayed) return { code: "OPERATION_FAILED", message: error.message, isPassing: true };
   if (!(error instanceof AgentError)) return { code: "OPERATION_FAILED", message: reasonOf(error) };
   return { code: error.code, message: reasonOf(error), remedy: error.remedy, isFinal: finalCodes.includes(error.code) };
 }

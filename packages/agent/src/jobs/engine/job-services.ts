@@ -45,6 +45,7 @@ export function createJobServices(deps: Dependencies, source: SnapshotSource) {
     requests,
     engine: jobEngine,
     list: parts.jobList,
+    store: parts.jobStore,
     signing: parts.jobSigning,
     services: [parts.jobRpc, parts.jobStore, parts.jobSigning, jobEngine],
   };

@@ -32,7 +32,7 @@ interface Dependencies extends Pick<HostContext, "agent" | "config" | "home"> {
 export class JobSigning implements JobPusher {
   readonly #deps: Dependencies;
   readonly #pusher: EditPusher;
-  readonly #token = randomBytes(32).toString("hex");
+  readonly token = randomBytes(32).toString("hex");
   #hasWrittenToken = false;
 
   constructor(deps: Dependencies) {
@@ -55,7 +55,7 @@ export class JobSigning implements JobPusher {
   /** A full state disk must not keep the agent from starting, so each refused client causes another attempt. */
   async start(): Promise<void> {
     if (this.#hasWrittenToken) return;
-    this.#hasWrittenToken = await writeDurably(policyTokenPath(this.#deps.home.stateDir), this.#token).then(
+    this.#hasWrittenToken = await writeDurably(policyTokenPath(this.#deps.home.stateDir), this.token).then(
       () => true,
       () => false,
     );
@@ -64,7 +64,7 @@ export class JobSigning implements JobPusher {
   /** For a change of policy, returns the host that signs if this one lacks the key. @throws AgentError NOT_AUTHORISED */
   async authorize(token = "", right: Right = "policy"): Promise<HostId | undefined> {
     if (right === "socket") return undefined;
-    if (timingSafeEqual(hash("sha256", token, "buffer"), hash("sha256", this.#token, "buffer")))
+    if (timingSafeEqual(hash("sha256", token, "buffer"), hash("sha256", this.token, "buffer")))
       return right === "policy" ? this.#pusher.signer() : undefined;
     await this.start();
     throw new AgentError(

@@ -1,5 +1,6 @@
 /** Runs the steps that change images, on the host that has the guest. */
 
+import { StepDelayed } from "@berth/records/jobs/job-turn";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { encodeWarning } from "../../core/legacy-text.ts";
 import type { GuestTask } from "../../guests/guest-calls.ts";
@@ -17,20 +18,22 @@ import type {
 import { hasVolumes } from "../tasks/volume-guest.ts";
 import { volumeRecoveries } from "../tasks/volume-recoveries.ts";
 import type { JobTurn, StepHandler } from "./job-turn.ts";
+import { progressEstimator } from "./progress-estimate.ts";
 
 const recoveries: TaskRecoveries = { ...diskRecoveries, ...snapshotRecoveries };
 
 export function taskStep(deps: TaskDependencies, task: GuestTask): StepHandler {
   const recoveryOf = ({ step }: JobTurn) =>
     (hasVolumes(step.intent) ? volumeRecoveries : recoveries)[task.kind] as TaskRecovery<GuestTask>;
+  const estimate = progressEstimator();
   const subjectOf = (turn: JobTurn): InterruptedTask => ({
     deps,
     guest: turn.guest,
     jobId: turn.job.id,
     intent: turn.step.intent,
     signal: turn.signal,
-    onProgress: (fraction) => {
-      turn.progress = { fraction };
+    onProgress: (fraction, activity) => {
+      turn.progress = estimate(fraction, activity);
     },
     warn: (text) => turn.log(encodeWarning(text)),
     save: (intent) => turn.save(intent),
@@ -41,12 +44,14 @@ export function taskStep(deps: TaskDependencies, task: GuestTask): StepHandler {
     if (planned.needsStop) throw refusal(`${guest} is running; stop it first`);
     if ([...(planned.paths ?? []), ...(planned.places ?? [])].some((path) => !step.paths?.includes(path)))
       throw refusal(`the files of ${guest} have changed meanwhile, so nothing was done`, "Repeat the command.");
+    if (planned.delay !== undefined) throw new StepDelayed(planned.delay);
     await turn.begin(planned.intent, planned.isLocal);
     await planned.run(subjectOf(turn)).catch((error: unknown) => {
       throw new AgentError("OPERATION_FAILED", `on ${deps.home.self}: ${reasonOf(error)}`);
     });
     deps.eventLog.write({ level: "info", code: "OPERATOR", guest, text: `${job.operator}: ${taskText(guest, task)}` });
     if (hasVolumes(planned.intent)) deps.spaceMonitor.refresh();
+    for (const sentence of planned.results?.() ?? []) turn.log(sentence);
     if (task.kind === "clone") turn.log(`Copying on ${deps.home.self}: 100%`);
   };
   return {

@@ -63,7 +63,7 @@ export async function cloneGuest(subject: DiskGuest, task: TaskOf<"clone">): Pro
   const paths = [...copies.map(({ to }) => to), ...(variables === undefined ? [] : [nvram])];
   const planned: PlannedTask = {
     sentences: [
-      ...new Set(volumes.flatMap(({ pool }) => hostsSentence(name, pool))),
+      ...new Set(volumes.flatMap(({ pool }) => hostsSentence(deps, name, pool))),
       ...places.map(({ target, to, bytes }) => `The disk ${target} is copied to ${to}, about ${formatBytes(bytes)}.`),
       ...(running ? [`${guest} keeps running. The copy shows its disks at one moment, as after a power cut.`] : []),
       ...writtenShares(original).map(({ source }) => `${source.place} is not copied, so both guests write to it.`),
@@ -114,12 +114,7 @@ async function planVolumes(
   if (first === undefined) return [];
   const volumes = await Promise.all(
     disks.map((disk, index) =>
-      copyOf(
-        subject,
-        disk,
-        pools[index] ?? subject.deps.pools.directoryOf(disk.file) ?? first,
-        volumeName(name, disk.target, uuid),
-      ),
+      copyOf(subject, disk, pools[index] ?? first, volumeName(name, disk.target, uuid), { guest: name, uuid }),
     ),
   );
   await requireRoom(subject.deps, volumes);

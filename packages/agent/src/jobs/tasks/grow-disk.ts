@@ -15,7 +15,7 @@ import {
   refusal,
   type TaskOf,
 } from "./task-context.ts";
-import { growVolume } from "./volume-changes.ts";
+import { growVolume } from "./volume-growth.ts";
 import { volumeOf } from "./volume-guest.ts";
 
 /** `files` is empty if the disk is not a file. */
@@ -26,9 +26,8 @@ export async function growDisk(subject: DiskGuest, { target, bytes }: TaskOf<"gr
   const disk = disks.find((each) => each.target === target);
   if (disk === undefined) throw refusal(`${guest} has no writable disk ${target}`);
   const { file, element } = disk;
-  // QEMU grows a running guest's Ceph image itself.
   const volume = disk.format === "raw" && !isEncrypted(element) ? volumeOf(deps, disk) : undefined;
-  if (volume !== undefined && (running === undefined || volume.pool.type === "drbd"))
+  if (volume !== undefined && (running === undefined || !deps.pools.volumes(volume.pool).capabilities.isGrownByQemu))
     return growVolume(subject, volume, bytes);
   const image = { path: file ?? "", format: isEncrypted(element) && disk.format === "raw" ? "luks" : disk.format };
   if (running === undefined && file === undefined)

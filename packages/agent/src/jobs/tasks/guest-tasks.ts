@@ -11,9 +11,9 @@ import { type GuestCall, type GuestTask, guestCalls, type SnapshotItem } from ".
 import { LocalDetails } from "../../guests/guest-details.ts";
 import { appendAuditAsync } from "../../membership/audit-trail.ts";
 import type { CallRequest, CallResponse } from "../../migration/calls.ts";
-import { cephImagesOf, listCephSnapshots } from "./ceph-snapshots.ts";
 import { localImageUsers } from "./image-users.ts";
 import { keptDisks } from "./kept-disks.ts";
+import { listNativeSnapshots, nativeImagesOf } from "./native-snapshots.ts";
 import { taskText, withPlannedTask } from "./plan-task.ts";
 import { listSnapshots, SnapshotCheck } from "./snapshot-integrity.ts";
 import { guestHosts, inspect, openImages, refusal, type TaskDependencies } from "./task-context.ts";
@@ -102,8 +102,8 @@ export class GuestTasks {
   async #snapshots(guest: GuestId): Promise<CallResponse<"snapshots">> {
     if (firstDefinition(this.#deps, guest) && (await definedXml(this.#deps, guest)) === undefined) return { items: [] };
     await using images = await openImages(this.#deps, guest);
-    const onCeph = cephImagesOf({ deps: this.#deps, definition: await images.definition() });
-    if (onCeph !== undefined) return { items: await listCephSnapshots(this.#deps, onCeph) };
+    const native = nativeImagesOf({ deps: this.#deps, definition: await images.definition() });
+    if (native !== undefined) return { items: await listNativeSnapshots(this.#deps, native) };
     const check = new SnapshotCheck({ deps: this.#deps, guest, images, isActive: await images.isActive() });
     const items = (await listSnapshots({ deps: this.#deps, images })).map(async (snapshot): Promise<SnapshotItem> => {
       const { name, createdMs, parent = null, isCurrent, hasMemory, overlays } = snapshot;

@@ -65,7 +65,8 @@ async function remainingDisks(deps: TaskDependencies, record: StateRecord): Prom
 async function deletedVolumes(deps: TaskDependencies, { xml, host, disks }: StateRecord): Promise<readonly string[]> {
   const isDeleted = async (source: DiskSource) => {
     const volume = deps.pools.volumeAt(source);
-    if (volume?.pool.type === "rbd") return !(await deps.pools.volumes(volume.pool).list()).includes(volume.name);
+    const volumes = volume && deps.pools.volumes(volume.pool);
+    if (volume && volumes?.capabilities.isListedEverywhere) return !(await volumes.list()).includes(volume.name);
     // The deletion of a replicated volume removes its resource file, which the guest's last host must have had.
     const hadResource = source.type === "block" && volumeNameIn(source.place) && host === versionHost(deps.home.self);
     return hadResource && volume === undefined && !(await inspect(deps, [source])).some(isFound);

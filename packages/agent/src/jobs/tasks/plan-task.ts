@@ -3,11 +3,12 @@ import { guestWord } from "@berth/model";
 import { promiseOf } from "../../core/tasks.ts";
 import { defineFirst, dropDetachedDisks, nextDefinition } from "../../guests/definitions/next-definition.ts";
 import type { GuestTask } from "../../guests/guest-calls.ts";
-import { cephImagesOf, planCephSnapshot } from "./ceph-snapshots.ts";
 import { cloneGuest } from "./clone-task.ts";
 import { deleteDisks } from "./delete-disks.ts";
 import { createDisk, newDisk, useDisk } from "./disk-tasks.ts";
 import { growDisk } from "./grow-disk.ts";
+import { nativeImagesOf, planNativeSnapshot } from "./native-snapshots.ts";
+import { repairReplicas, verifyReplicas } from "./replica-tasks.ts";
 import { createSnapshot, deleteSnapshot, revertSnapshot } from "./snapshot-tasks.ts";
 import {
   isAtHome,
@@ -22,8 +23,8 @@ import {
   type TaskControl,
   type TaskDependencies,
 } from "./task-context.ts";
-import { moveToPool, repairReplicas } from "./volume-changes.ts";
 import { deleteVolumes } from "./volume-deletion.ts";
+import { moveToPool } from "./volume-move.ts";
 
 const diskPlanners = {
   "grow-disk": growDisk,
@@ -52,7 +53,8 @@ export async function withPlannedTask<Result>(
   if (task.kind === "delete-disks") return watched(await deleteDisks(deps, guest, task));
   if (task.kind === "new-disk") return use(await newDisk({ deps, guest, jobId }, task));
   if (task.kind === "delete-volumes") return use(await deleteVolumes(deps, guest, task));
-  if (task.kind === "repair-replicas") return use(await repairReplicas(deps, guest));
+  if (task.kind === "repair-replicas") return use(await repairReplicas(deps, task.of ?? guest, task));
+  if (task.kind === "verify-replicas") return use(await verifyReplicas(deps, task));
   requireImages(deps, guest);
   await using running = await openIfActive(deps, guest);
   await requireSettled(deps, guest, running !== undefined);
@@ -61,9 +63,9 @@ export async function withPlannedTask<Result>(
     const later = running === undefined ? await dropDetachedDisks(deps, guest) : [];
     await using images = await openImages(deps, guest);
     const subject = await readTaskGuest(deps, guest, images, jobId);
-    const onCeph = cephImagesOf(subject);
-    const planned = await (onCeph
-      ? planCephSnapshot(subject, onCeph, task)
+    const native = nativeImagesOf(subject);
+    const planned = await (native
+      ? planNativeSnapshot(subject, native, task)
       : snapshotPlanners[task.kind](subject, task as never));
     const warnings = (task.kind === "create-snapshot" ? later : []).map(
       (target) => `warning: The snapshot does not include ${target}, which ${guest} gets at its next start.`,
@@ -107,8 +109,9 @@ async function run(deps: TaskDependencies, guest: GuestId, planned: PlannedTask,
 export function taskText(guest: GuestId, task: GuestTask): string {
   if (task.kind === "clone") return `clone ${guest} to ${task.name}`;
   if (task.kind === "new-disk") return `create the disk of ${guest}`;
-  if (task.kind === "delete-volumes" || task.kind === "repair-replicas")
-    return `${task.kind.replace("-", " the ")} of ${guest}`;
+  if (task.kind === "delete-volumes") return `delete the volumes of ${guest}`;
+  if (task.kind === "repair-replicas" || task.kind === "verify-replicas")
+    return `${task.kind.replace("-", " the ")} of ${task.pool ?? ("of" in task ? task.of : undefined) ?? guest}`;
   const what = task.kind === "delete-disks" ? (task.paths ?? []).join(" ") : "name" in task ? task.name : task.target;
   return [task.kind.replace("-", " "), what, "of", guest].filter(Boolean).join(" ");
 }

@@ -39,13 +39,17 @@ export interface PlannedTask extends TaskPlan {
   readonly intent?: object;
   /** Whether the task changes files that only this host can reach, so that no other host can recover it. */
   readonly isLocal?: boolean;
+  /** Why the task cannot begin yet, although nobody has to act. The job waits, and plans it again. */
+  readonly delay?: string | undefined;
   run(control: TaskControl): Promise<void>;
+  /** What the operator is told once `run` has succeeded. */
+  results?(): readonly string[];
 }
 
 export interface TaskControl {
   /** Aborts when the operator cancels, the agent stops or the host loses its lease. */
   readonly signal: AbortSignal;
-  onProgress(fraction: number): void;
+  onProgress(fraction: number, activity?: "zeroing" | "copying" | "comparing"): void;
   warn(text: string): void;
   /** Replaces the intent at a quorum. Rejects if there is none, or if another host has taken the job over. */
   save(intent: object): Promise<void>;

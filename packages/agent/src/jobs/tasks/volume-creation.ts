@@ -1,10 +1,19 @@
 /** Creates volumes in pools: empty, from an image, or as copies of a guest's disks. */
-import { isDeepStrictEqual } from "node:util";
-import { hasEncryptedImage, newElement, volumeName, withChild, writeInline } from "@berth/domain-xml";
+import {
+  childNamed,
+  hasEncryptedImage,
+  newElement,
+  textOf,
+  volumeName,
+  withChild,
+  writeInline,
+} from "@berth/domain-xml";
+import type { GuestImages } from "@berth/drivers/libvirt/guest-images";
 import { formatBytes } from "@berth/model";
-import { isPoolHost, type Pool, poolSource } from "@berth/runtime/config/pool";
+import { standingOf } from "@berth/records/jobs/storage/replica-repair";
+import { isPoolHost, isSameStorage, type Pool, poolSource } from "@berth/runtime/config/pool";
 import { imageFiles } from "@berth/storage";
-import type { OpenVolume } from "@berth/storage/volumes";
+import type { OpenVolume, VolumeMark } from "@berth/storage/volumes";
 import { requireSpace, withinReserve } from "./free-space.ts";
 import { readIntent } from "./job-files.ts";
 import {
@@ -17,6 +26,7 @@ import {
   type TaskOf,
 } from "./task-context.ts";
 import { unusedVolumes } from "./volume-deletion.ts";
+import { evidenceOf } from "./volume-evidence.ts";
 import {
   awaitMirror,
   captureAll,
@@ -24,6 +34,7 @@ import {
   endMirrors,
   type GuestVolume,
   placeOf,
+  progressOf,
   type RunningTask,
   release,
   volumeOf,
@@ -34,30 +45,46 @@ export interface NewVolume extends GuestVolume {
   readonly bytes: number;
   /** How much of a thin pool it takes at once. */
   readonly usedBytes: number;
+  /** The guest that the volume's mark names. */
+  readonly owner: Pick<VolumeMark, "guest" | "uuid">;
 }
 
 type Subject = Pick<DiskGuest, "deps" | "guest" | "jobId">;
 
-/** Returns the pool for a disk beside `sibling` or for its copy. Undefined for a file, which goes into its directory. */
+/** Returns the pool for a disk beside `sibling` or for its copy. Undefined for a file outside the pools, which goes into its directory. */
 export async function poolFor(
   deps: TaskDependencies,
   named: string | undefined,
   sibling?: TaskDisk,
 ): Promise<Pool | undefined> {
   if (named !== undefined) return deps.pools.named(named);
-  const pool = sibling && volumeOf(deps, sibling)?.pool;
-  return pool?.type === "drbd" && !deps.pools.isDeclared(pool) ? undefined : pool;
+  const pool = sibling && (volumeOf(deps, sibling)?.pool ?? deps.pools.directoryOf(sibling.file));
+  // The hosts create replicas only in a declared pool.
+  return pool && deps.pools.volumes(pool).mirror && !deps.pools.declarationOf(pool) ? undefined : pool;
 }
 
-export async function requireRoom({ pools, home }: TaskDependencies, volumes: readonly NewVolume[]): Promise<void> {
+export function requireHosts({ pools }: TaskDependencies, pool: Pool): void {
+  const { hosts = [], members = [] } = pools.volumes(pool).mirror ?? {};
+  const former = hosts.find((host) => !members.includes(host));
+  if (former !== undefined)
+    throw refusal(
+      `${former} has left the fleet, so ${poolSource(pool)} has only one host; add another pool, and move the guests there with \`berth set GUEST --pool POOL\``,
+    );
+}
+
+export async function requireRoom(deps: TaskDependencies, volumes: readonly NewVolume[]): Promise<void> {
   for (const [source, there] of Map.groupBy(volumes, ({ pool }) => poolSource(pool))) {
     const { pool } = there[0] as NewVolume;
-    if (!isPoolHost(pool, home.self))
-      throw refusal(`${home.self} is not a host of that pool; move the guest to one first`);
-    const bytes = there.reduce((sum, each) => sum + (pool.type === "drbd" ? each.bytes : each.usedBytes), 0);
-    const free = (await pools.volumes(pool).space())?.freeBytes ?? bytes;
-    if (free < bytes) throw refusal(`${source} has ${formatBytes(free)} free, and needs ${formatBytes(bytes)}`);
-    if (pool.type === "dir") await requireSpace(pool.path, bytes);
+    if (!isPoolHost(pool, deps.home.self))
+      throw refusal(`${deps.home.self} is not a host of that pool; move the guest to one first`);
+    for (const each of there) requireHosts(deps, each.pool);
+    const storage = deps.pools.volumes(pool);
+    const space = await storage.space();
+    if (space === undefined) continue;
+    const bytes = there.reduce((sum, each) => sum + storage.takenBytes(each, space), 0);
+    if (space.freeBytes < bytes)
+      throw refusal(`${source} has ${formatBytes(space.freeBytes)} free, and needs ${formatBytes(bytes)}`);
+    if (storage.capabilities.directory !== undefined) await requireSpace(storage.capabilities.directory, bytes);
   }
 }
 
@@ -67,32 +94,44 @@ export async function createAndFill(
   volumes: readonly NewVolume[],
   fill: (job: RunningTask) => Promise<void>,
 ): Promise<void> {
-  for (const { pool, name, bytes } of volumes) {
+  const { pools } = job.deps;
+  for (const [index, { pool, name, bytes, owner }] of volumes.entries()) {
     job.signal.throwIfAborted();
-    await job.deps.pools.volumes(pool).create(name, bytes, job.deps.pools.fleetMark);
+    const mark = { fleet: pools.fleetMark, pool: pools.declarationOf(pool)?.name, ...owner };
+    const onProgress = (fraction: number) => job.onProgress((index + fraction) / volumes.length, "zeroing");
+    await pools.volumes(pool).create(name, bytes, mark, { signal: job.signal, onProgress });
   }
-  const directories = new Set(volumes.flatMap(({ pool }) => (pool.type === "dir" ? pool.path : [])));
-  await withinReserve(directories, job.signal, (signal) => fill({ ...job, signal }));
+  const directories = new Set(volumes.flatMap(({ pool }) => pools.volumes(pool).capabilities.directory ?? []));
+  await withinReserve(directories, job.signal, (signal) => fill({ ...job, ...progressOf(job, "copying"), signal }));
   job.signal.throwIfAborted();
 }
 
 /** A replica that stays primary for a running guest is listed among its disks, so that it is demoted when that leaves. */
 export async function seal({ deps, guest }: RunningTask, volume: GuestVolume, isInUse: boolean): Promise<void> {
   await deps.pools.volumes(volume.pool).seal(volume.name, isInUse);
-  if (!isInUse || volume.pool.type !== "drbd") return;
+  if (!isInUse || deps.pools.volumes(volume.pool).mirror === undefined) return;
   const xml = `<domain><devices>${writeInline(diskOf(deps, volume))}</devices></domain>`;
   await deps.diskAccess.use(guest, "start", (acquire) => acquire(xml));
 }
 
-export function hostsSentence(guest: string, pool: Pool): string[] {
-  return pool.type === "drbd"
-    ? [`${guest} can then run only on ${pool.hosts.map(({ host }) => host).join(" and ")}.`]
-    : [];
+export function hostsSentence({ pools }: TaskDependencies, guest: string, pool: Pool): string[] {
+  const { mirror } = pools.volumes(pool);
+  return mirror === undefined ? [] : [`${guest} can then run only on ${mirror.hosts.join(" and ")}.`];
+}
+
+function ownerOf({ guest, next }: Pick<DiskGuest, "guest"> & Partial<Pick<DiskGuest, "next">>): NewVolume["owner"] {
+  const uuid = next && childNamed(next, "uuid");
+  return { guest, uuid: uuid && textOf(uuid) };
+}
+
+export function beginMirror(deps: TaskDependencies, running: GuestImages, volume: GuestVolume): Promise<void> {
+  const { bytesPerSecond } = deps.pools.volumes(volume.pool).capabilities;
+  return running.mirrors.begin(volume.target, diskOf(deps, volume), bytesPerSecond);
 }
 
 /** Plans the first disk of a new guest, or a further one. `xml` is the disk without a serial number. */
 export async function createVolume(
-  subject: Subject & Partial<Pick<DiskGuest, "running">>,
+  subject: Subject & Partial<Pick<DiskGuest, "running" | "next">>,
   pool: Pool,
   { bytes, id = subject.jobId, ...task }: TaskOf<"new-disk" | "create-disk">,
 ): Promise<PlannedTask> {
@@ -106,13 +145,14 @@ export async function createVolume(
     bytes,
     name: volumeName(guest, target, id),
     usedBytes: image ? await imageFiles.copyBytes(image) : 0,
+    owner: ownerOf(subject),
   };
   await requireRoom(deps, [volume]);
   return {
     needsUefi: image && (await (await deps.hypervisors.of(guest)).efiImages([image.path])).size > 0,
     sentences: [
       `The volume ${placeOf(deps, volume)} is created${image ? ` from ${image.path}` : ""}, with ${formatBytes(bytes)}.`,
-      ...hostsSentence(guest, pool),
+      ...hostsSentence(deps, guest, pool),
     ],
     places: [placeOf(deps, volume)],
     xml: writeInline(withChild(diskOf(deps, volume), newElement("target", { dev: target, bus: "virtio" }))),
@@ -130,17 +170,33 @@ async function copyInto(
   from: Omit<OpenVolume, symbol>,
   { pool, name }: GuestVolume,
 ) {
-  await using to = await deps.pools.volumes(pool).open(name);
-  await imageFiles.copyInto(from, to, onProgress, signal);
+  const volumes = deps.pools.volumes(pool);
+  await using to = await volumes.open(name);
+  await imageFiles.copyInto(from, to, onProgress, signal, volumes.capabilities.bytesPerSecond);
+}
+
+/** A guest that is off can leave a pool whose other host is gone, but only with this host's current replica. */
+async function openAloneIfDegraded(
+  deps: TaskDependencies,
+  { pool, name }: GuestVolume,
+): Promise<OpenVolume | undefined> {
+  const { mirror } = deps.pools.volumes(pool);
+  const why = mirror?.whyNotInSync(name);
+  if (mirror === undefined || why === undefined) return undefined;
+  const standing = standingOf(deps.home.self, await evidenceOf(deps, name));
+  if (standing === "current" || standing === "unrecorded") return mirror.openAlone(name);
+  throw refusal(`${why}, and the one on ${deps.home.self} is not known to be current`);
 }
 
 /** Describes the volume that takes a copy of the disk. */
 export async function copyOf(
-  { deps, guest, running }: DiskGuest,
+  subject: DiskGuest,
   disk: TaskDisk,
   pool: Pool,
   name: string,
+  owner = ownerOf(subject),
 ): Promise<NewVolume> {
+  const { deps, guest, running } = subject;
   const { target, file, format } = disk;
   if (hasEncryptedImage(disk.element))
     throw refusal(`the disk ${target} of ${guest} is encrypted, and its copy would not be`);
@@ -151,7 +207,8 @@ export async function copyOf(
       ? await deps.pools.volumes(volume.pool).size(volume.name)
       : image && (await imageFiles.sizes(image)).bytes;
   if (bytes === undefined) throw refusal(`${target} is in no pool, so it can be copied only while ${guest} runs`);
-  return { pool, name, target, bytes, usedBytes: image ? await imageFiles.copyBytes(image) : bytes };
+  if (running === undefined && volume !== undefined) await openAloneIfDegraded(deps, volume);
+  return { pool, name, target, bytes, owner, usedBytes: image ? await imageFiles.copyBytes(image) : bytes };
 }
 
 /** Extends the plan of a clone's files, of which it may have none, by the volumes that are copied before them. */
@@ -169,27 +226,29 @@ export function withVolumes(subject: DiskGuest, files: PlannedTask, volumes: rea
 }
 
 /** Copies the guest's disks as they are at one moment. */
-async function copyDisksTo(
+export async function copyDisksTo(
   { running, disks }: DiskGuest,
   job: RunningTask,
   volumes: readonly NewVolume[],
 ): Promise<void> {
   const { deps } = job;
-  await createAndFill(job, volumes, async ({ signal }) => {
+  await createAndFill(job, volumes, async ({ signal, onProgress }) => {
     for (const [index, volume] of volumes.entries()) {
       const part = {
         ...job,
         signal,
-        onProgress: (fraction: number) => job.onProgress((index + fraction) / volumes.length),
+        onProgress: (fraction: number) => onProgress((index + fraction) / volumes.length),
       };
       if (running !== undefined) {
-        await running.mirrors.begin(volume.target, diskOf(deps, volume));
+        await beginMirror(deps, running, volume);
         await awaitMirror(running, volume, part);
         continue;
       }
       const disk = disks.find(({ target }) => target === volume.target) as TaskDisk;
       const original = volumeOf(deps, disk);
-      await using opened = original && (await deps.pools.volumes(original.pool).open(original.name));
+      await using opened =
+        original &&
+        ((await openAloneIfDegraded(deps, original)) ?? (await deps.pools.volumes(original.pool).open(original.name)));
       await copyInto(part, opened ?? { path: disk.file ?? "", format: disk.format }, volume);
     }
     if (running !== undefined)
@@ -207,14 +266,18 @@ async function copyDisksTo(
 }
 
 export function isInPool(deps: TaskDependencies, disk: TaskDisk, pool: Pool): boolean {
-  if (pool.type === "dir") return disk.file?.replace(/\/[^/]*$/, "") === pool.path;
+  const { directory } = deps.pools.volumes(pool).capabilities;
+  if (directory !== undefined) return disk.file?.replace(/\/[^/]*$/, "") === directory;
   const present = volumeOf(deps, disk)?.pool;
-  const where = (each: Pool) => [
-    poolSource(each),
-    each.type === "drbd" && each.hosts,
-    each.type === "rbd" && each.servers,
-  ];
-  return present !== undefined && isDeepStrictEqual(where(present), where(pool));
+  // A DRBD pool that was added again with other addresses takes its volumes over by a move.
+  const linksOf = (each: Pool) =>
+    "hosts" in each
+      ? each.hosts
+          .map(({ address }) => address)
+          .sort()
+          .join()
+      : "";
+  return present !== undefined && isSameStorage(present, pool) && linksOf(present) === linksOf(pool);
 }
 
 /** No policy has named the volumes yet, so an interrupted creation is always taken back. */

@@ -2,6 +2,7 @@
 import { describeSource, readDisk } from "@berth/domain-xml";
 import type { GuestImages } from "@berth/drivers/libvirt/guest-images";
 import { poolSchema } from "@berth/runtime/config/pool";
+import type { Progress } from "@berth/storage/volumes";
 import * as z from "zod";
 import { taskOf } from "../../core/tasks.ts";
 import type { Volume } from "../../pools/pool-service.ts";
@@ -45,6 +46,13 @@ export function diskOf({ pools }: TaskDependencies, { pool, name }: Volume) {
 
 export function placeOf(deps: TaskDependencies, volume: Volume): string {
   return readDisk(diskOf(deps, volume))?.place ?? volume.name;
+}
+
+export function progressOf(
+  { signal, onProgress }: Pick<TaskControl, "signal" | "onProgress">,
+  activity: Parameters<TaskControl["onProgress"]>[1],
+): Progress {
+  return { signal, onProgress: (fraction) => onProgress(fraction, activity) };
 }
 
 /** Does nothing if the guest has no process on this host. */

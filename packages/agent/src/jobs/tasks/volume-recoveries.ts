@@ -1,9 +1,10 @@
-import { recoverCephSnapshot } from "./ceph-snapshots.ts";
 import { diskRecoveries } from "./disk-recoveries.ts";
+import { recoverNativeTask } from "./native-snapshots.ts";
 import type { InterruptedTask, TaskRecoveries } from "./task-context.ts";
-import { recoverMovedDisk, recoverVolumeGrowth } from "./volume-changes.ts";
 import { discardVolumes } from "./volume-creation.ts";
 import { recoverVolumeDeletion } from "./volume-deletion.ts";
+import { recoverVolumeGrowth } from "./volume-growth.ts";
+import { recoverMovedDisk } from "./volume-move.ts";
 
 const creation = {
   recover: discardVolumes,
@@ -32,8 +33,9 @@ export const volumeRecoveries: TaskRecoveries = {
   "move-disk": { recover: recoverMovedDisk },
   // What a repair has restored is in order, and the next one continues from there.
   "repair-replicas": { recover: async () => "undone" },
+  "verify-replicas": { recover: async () => "undone" },
   "delete-volumes": { recover: recoverVolumeDeletion },
-  "create-snapshot": { recover: recoverCephSnapshot },
-  "revert-snapshot": { recover: recoverCephSnapshot },
-  "delete-snapshot": { recover: recoverCephSnapshot },
+  "create-snapshot": { recover: recoverNativeTask },
+  "revert-snapshot": { recover: recoverNativeTask },
+  "delete-snapshot": { recover: recoverNativeTask },
 };

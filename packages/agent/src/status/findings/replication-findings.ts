@@ -1,3 +1,4 @@
+import { volumeNameIn } from "@berth/domain-xml";
 import { shellWord } from "@berth/model";
 import type { ReplicationItem } from "../items/status-items.ts";
 import { replicationText } from "../views/replication.ts";
@@ -34,12 +35,14 @@ function found(
   line: (item: ReplicationItem) => string,
   predicate: (names: readonly string[]) => string,
 ): FindingResult | undefined {
-  const guests = [...new Set(items.map(({ guest }) => guest))];
-  if (guests.length === 0) return undefined;
+  const names = [...new Set(items.map(({ guest }) => guest))];
+  if (names.length === 0) return undefined;
+  // A pool's volume that no guest has is reported under its own name.
+  const guests = names.filter((name) => volumeNameIn(name) !== name);
   return {
-    headline: `${listed(guests)} ${predicate(guests)}`,
-    lines: atMost(items.map((item) => `${item.guest}: ${line(item)}`)),
+    headline: `${listed(names)} ${predicate(names)}`,
+    lines: atMost(items.map((item) => `${guests.includes(item.guest) ? `${item.guest}: ` : ""}${line(item)}`)),
     guests,
-    command: `berth describe ${shellWord(`guest/${guests[0]}`)}`,
+    command: guests.length === 0 ? "berth get pools" : `berth describe ${shellWord(`guest/${guests[0]}`)}`,
   };
 }

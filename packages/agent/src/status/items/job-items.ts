@@ -19,9 +19,13 @@ export interface JobItem {
   readonly step: StepKind | null;
   /** The completed fraction of the step. Only the job's host knows it. */
   readonly progress: number | null;
+  /** What `progress` measures, if the step has several parts: `zeroing`, `copying` or `comparing`. */
+  readonly activity?: string;
+  /** The estimated rest of that work, once it has taken a few seconds. */
+  readonly seconds_left?: number;
   /** What the job waits for, or why it did not complete. */
   readonly reason: string | null;
-  readonly error: Omit<JobFailure, "isFinal"> | null;
+  readonly error: Omit<JobFailure, "isFinal" | "isPassing"> | null;
   /** What has happened so far, in order: sentences, and the policies that the job has pushed. */
   readonly log: readonly (string | PushedPolicy)[];
 }

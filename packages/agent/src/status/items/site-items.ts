@@ -58,6 +58,8 @@ export interface VolumeItem {
   readonly guest: string | null;
   /** The fleet that has created it. An agent of release 0.4.0 sends none. */
   readonly owner?: "this-fleet" | "other-fleet" | "unknown";
+  /** The guest that the volume's mark names. A volume of release 0.4.0 names none. */
+  readonly created_for?: string | null;
 }
 
 /** The fields of the status. Each is absent if it does not apply, and from older releases. */

@@ -1,5 +1,4 @@
 /** The order of the steps that change a pool's volumes, and their recovery after an interruption at any point. */
-import type { RecordedReplicas } from "@berth/claims";
 import { formatBytes, guestWord } from "@berth/model";
 import { Refusal } from "../../refusal.ts";
 import type { Task } from "../../task.ts";
@@ -46,6 +45,46 @@ export function* recoverMove(ports: MovePorts): Task<"done" | "undone"> {
   yield* ports.record();
   yield* ports.resume();
   if (hasMoved) return "done";
+  yield* ports.removeNewVolume();
+  return "undone";
+}
+
+export interface StoppedMovePorts extends Pick<MovePorts, "record" | "removeNewVolume"> {
+  /** Creates the new volume, and copies the disk. */
+  copy(): Task;
+  /** Fails if the guest was started, or may be about to start. */
+  requireOff(): Task;
+  /** Changes the definition of the guest's next start. */
+  define(disk: "old" | "new"): Task;
+  /** Stores that the new volume was defined before any start. */
+  saveSwitch(): Task;
+  /** Fails unless this host has the guest's current definition. `now` is undefined while the guest is off. */
+  usesNewVolume(): Task<{ readonly now: boolean | undefined; readonly next: boolean }>;
+  /** Whether the guest has run since the copy began. */
+  hasRun(): boolean;
+}
+
+/** Nothing keeps the guest from starting, so the move counts only if it was still off after the switch. */
+export function* moveStoppedDisk(ports: StoppedMovePorts): Task {
+  yield* ports.copy();
+  yield* ports.requireOff();
+  yield* ports.define("new");
+  yield* ports.requireOff();
+  yield* ports.saveSwitch();
+  yield* ports.record();
+}
+
+/** `unknown`: the guest has run on one of the two disks, and nothing shows on which. */
+export function* recoverStoppedMove(
+  ports: Omit<StoppedMovePorts, "copy">,
+  hasSwitched: boolean,
+): Task<"done" | "undone" | "unknown"> {
+  const { now, next } = yield* ports.usesNewVolume();
+  if (now === undefined && next && !hasSwitched && ports.hasRun()) return "unknown";
+  // The guest has started on the old disk, so the copy lacks its writes.
+  if (now === false && next) yield* ports.define("old");
+  yield* ports.record();
+  if (now ?? next) return "done";
   yield* ports.removeNewVolume();
   return "undone";
 }
@@ -104,7 +143,7 @@ export interface FoundReplica {
   readonly disk: string;
 }
 
-function needsRepair({ hasData, disk }: FoundReplica): boolean {
+export function needsRepair({ hasData, disk }: FoundReplica): boolean {
   return !hasData || ["down", "Diskless"].includes(disk);
 }
 
@@ -120,25 +159,5 @@ export function growthObstacle(
   return (
     full &&
     `the volume group on ${full.host} has ${formatBytes(full.freeBytes)} free, and needs ${formatBytes(full.neededBytes)}`
-  );
-}
-
-/**
- * Returns the replica that has to be restored and its source, or undefined if both are attached.
- * @throws Refusal unless both DRBD and the guest's record take the source for current
- */
-export function replicaToRestore<Replica extends FoundReplica>(
-  replicas: readonly Replica[],
-  recorded: RecordedReplicas | undefined,
-): { readonly target: Replica; readonly source: Replica } | undefined {
-  const target = replicas.find(needsRepair);
-  const source = replicas.find((each) => each !== target);
-  if (target === undefined || source === undefined) return undefined;
-  const isCurrent =
-    recorded !== undefined && (recorded.only ?? source.host) === source.host && recorded.stale !== source.host;
-  if (isCurrent && recorded.isUnverified !== true && source.hasData && source.disk === "UpToDate")
-    return { target, source };
-  throw new Refusal(
-    `the replica on ${source.host} (${source.disk}) is not known to be current, so ${target.host} is not filled from it`,
   );
 }

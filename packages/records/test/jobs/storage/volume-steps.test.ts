@@ -104,21 +104,6 @@ test("a revert changes images only while no host can open them", () => {
   }
 });
 
-test("a replica is restored only from one that both DRBD and the record take for current", () => {
-  const [source, target] = [
-    { host: "h1", hasData: true, disk: "UpToDate" },
-    { host: "h2", hasData: false, disk: "down" },
-  ];
-  const choose = (recorded?: object, change = {}) =>
-    steps.replicaToRestore([{ ...source, ...change }, target], recorded as never);
-  expect(choose({ only: "h1" })).toEqual({ source, target });
-  for (const recorded of [undefined, { only: "h2" }, { stale: "h1" }, { isUnverified: true }])
-    expect(() => choose(recorded)).toThrow("not known to be current");
-  for (const change of [{ disk: "Outdated" }, { hasData: false }])
-    expect(() => choose({}, change)).toThrow("not known to be current");
-  expect(steps.replicaToRestore([source, { ...source, host: "h2" }], undefined)).toBeUndefined();
-});
-
 test("the target of a move continues without its peer only if the guest never switches to it", () => {
   const volumes = new FillingVolumes();
   for (const name of ["early", "late"]) volumes.begin(name);

@@ -1,4 +1,4 @@
-/** Snapshots of a guest whose disks are all on Ceph. Ceph keeps them, so they need no metadata in libvirt. */
+/** Snapshots that the storage of all of a guest's disks keeps itself, as Ceph does. They need no metadata in libvirt. */
 import { disksByTarget, imageFormat, isWritableDisk, readDisk } from "@berth/domain-xml";
 import {
   type NativeSnapshotPorts,
@@ -7,7 +7,7 @@ import {
   revertNativeSnapshot,
   takeNativeSnapshot,
 } from "@berth/records/jobs/storage/volume-steps";
-import type { CephVolumes } from "@berth/storage/volumes";
+import type { VolumeSnapshots } from "@berth/storage/volumes";
 import * as z from "zod";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
 import type { SnapshotItem } from "../../guests/guest-calls.ts";
@@ -29,8 +29,8 @@ type SnapshotTask = TaskOf<"create-snapshot" | "revert-snapshot" | "delete-snaps
 const stagedIntent = volumesIntent.extend({ stage: z.enum(["planned", "captured", "aside", "reverted"]) });
 const draftPrefix = "berth-job-";
 
-/** Undefined unless every disk is a raw image on Ceph that only this guest writes to. */
-export function cephImagesOf({
+/** Undefined unless every disk is a raw volume on such storage that only this guest writes to. */
+export function nativeImagesOf({
   deps,
   definition,
 }: Pick<TaskGuest, "deps" | "definition">): readonly GuestVolume[] | undefined {
@@ -38,19 +38,19 @@ export function cephImagesOf({
   const own = disks.filter(([, element]) => (imageFormat(element) ?? "raw") === "raw" && readDisk(element)?.exclusive);
   const images = own
     .flatMap(([target, element]) => volumeOf(deps, { target, element }) ?? [])
-    .filter(({ pool }) => pool.type === "rbd");
+    .filter(({ pool }) => deps.pools.volumes(pool).snapshots !== undefined);
   return images.length > 0 && images.length === disks.length ? images : undefined;
 }
 
-function cephOf({ pools }: TaskDependencies, { pool }: GuestVolume): CephVolumes {
-  return pools.volumes(pool) as CephVolumes;
+function snapshotsOf({ pools }: TaskDependencies, { pool }: GuestVolume): VolumeSnapshots {
+  return pools.volumes(pool).snapshots as VolumeSnapshots;
 }
 
-export async function listCephSnapshots(
+export async function listNativeSnapshots(
   deps: TaskDependencies,
   images: readonly GuestVolume[],
 ): Promise<SnapshotItem[]> {
-  const lists = await Promise.all(images.map((image) => cephOf(deps, image).snapshots(image.name)));
+  const lists = await Promise.all(images.map((image) => snapshotsOf(deps, image).list(image.name)));
   const finished = lists.flat().filter(({ name }) => !name.startsWith(draftPrefix));
   return [...Map.groupBy(finished, ({ name }) => name)].map(([name, [first]]) => {
     const lacking = images.find((_, index) => !lists[index]?.some((each) => each.name === name));
@@ -67,13 +67,13 @@ export async function listCephSnapshots(
   });
 }
 
-export async function planCephSnapshot(
+export async function planNativeSnapshot(
   subject: TaskGuest,
   volumes: readonly GuestVolume[],
   { kind, name }: SnapshotTask,
 ): Promise<PlannedTask> {
   const { deps, guest, isActive } = subject;
-  const found = (await listCephSnapshots(deps, volumes)).find((each) => each.name === name);
+  const found = (await listNativeSnapshots(deps, volumes)).find((each) => each.name === name);
   const plan = (sentences: string[], run: (job: RunningTask) => Promise<void>): PlannedTask => ({
     sentences,
     intent: { version: 1, volumes, stage: "planned" },
@@ -101,7 +101,7 @@ export async function planCephSnapshot(
   };
 }
 
-export async function recoverCephSnapshot(
+export async function recoverNativeTask(
   job: InterruptedTask,
   { kind, name }: SnapshotTask,
 ): Promise<"done" | "undone"> {
@@ -113,49 +113,55 @@ export async function recoverCephSnapshot(
 }
 
 async function remove(job: RunningTask, images: readonly GuestVolume[], snapshot: string): Promise<void> {
-  await forEachWith(job, images, snapshot, (ceph, image) => ceph.snapshot("rm", image, snapshot));
+  await forEachWith(job, images, snapshot, (storage, image) => storage.change("rm", image, snapshot));
 }
 
 async function forEachWith(
   { deps }: RunningTask,
   images: readonly GuestVolume[],
   snapshot: string,
-  work: (ceph: CephVolumes, image: string) => Promise<void>,
+  work: (storage: VolumeSnapshots, image: string) => Promise<void>,
 ) {
   for (const image of images)
-    if ((await cephOf(deps, image).snapshots(image.name)).some(({ name }) => name === snapshot))
-      await work(cephOf(deps, image), image.name);
+    if ((await snapshotsOf(deps, image).list(image.name)).some(({ name }) => name === snapshot))
+      await work(snapshotsOf(deps, image), image.name);
 }
 
 function portsOf(job: RunningTask, volumes: readonly GuestVolume[], snapshot: string): NativeSnapshotPorts {
   const { deps, guest, jobId, signal } = job;
   const [draft, aside] = [draftPrefix + jobId, (image: string) => `${image}.reverting-${jobId.slice(0, 8)}`];
-  const each = (work: (ceph: CephVolumes, image: string) => Promise<unknown>) =>
+  const each = (work: (storage: VolumeSnapshots, image: string) => Promise<unknown>) =>
     taskOf(async () => {
-      for (const image of volumes) await work(cephOf(deps, image), image.name);
+      for (const image of volumes) await work(snapshotsOf(deps, image), image.name);
     });
   return {
     save: (stage) => taskOf(() => job.save({ version: 1, volumes, stage })),
     capture: () =>
       taskOf(async () => {
         await using images = await openIfActive(deps, guest);
-        const captures = volumes.map((image) => () => cephOf(deps, image).snapshot("create", image.name, draft));
+        const captures = volumes.map((image) => () => snapshotsOf(deps, image).change("create", image.name, draft));
         if (images !== undefined) await captureAll(job, images, captures);
         else for (const capture of captures) await capture();
         signal.throwIfAborted();
       }),
     release: () => taskOf(() => release(job)),
     publish: () =>
-      taskOf(() => forEachWith(job, volumes, draft, (ceph, image) => ceph.snapshot("rename", image, draft, snapshot))),
+      taskOf(() =>
+        forEachWith(job, volumes, draft, (storage, image) => storage.change("rename", image, draft, snapshot)),
+      ),
     discard: () => taskOf(() => remove(job, volumes, draft)),
-    setAside: () => each((ceph, image) => ceph.rename(image, aside(image))),
+    setAside: () => each((storage, image) => storage.renameVolume(image, aside(image))),
     requireOff: () =>
       taskOf(async () => {
         signal.throwIfAborted();
         if (!isAtHome(deps, guest)) throw refusal(`${guest} was started meanwhile`);
       }),
-    rollBack: () => each((ceph, image) => ceph.snapshot("rollback", aside(image), snapshot)),
+    rollBack: () => each((storage, image) => storage.change("rollback", aside(image), snapshot)),
     putBack: () =>
-      each(async (ceph, image) => (await ceph.list()).includes(aside(image)) && ceph.rename(aside(image), image)),
+      taskOf(async () => {
+        for (const volume of volumes)
+          if ((await deps.pools.volumes(volume.pool).list()).includes(aside(volume.name)))
+            await snapshotsOf(deps, volume).renameVolume(aside(volume.name), volume.name);
+      }),
   };
 }

@@ -1,0 +1,254 @@
+/** Moves a disk to a pool. */
+import { setTimeout as delay } from "node:timers/promises";
+import {
+  describeSource,
+  disksByTarget,
+  leftDisks,
+  leftDisksElement,
+  leftDisksNote,
+  parseXml,
+  readDisk,
+  sameSource,
+  volumeName,
+  withImageOf,
+  writeInline,
+  writtenDisks,
+  type XmlElement,
+} from "@berth/domain-xml";
+import type { GuestImages } from "@berth/drivers/libvirt/guest-images";
+import { guestWord } from "@berth/model";
+import {
+  type MovePorts,
+  moveDisk,
+  moveStoppedDisk,
+  recoverMove,
+  recoverStoppedMove,
+  type StoppedMovePorts,
+} from "@berth/records/jobs/storage/volume-steps";
+import * as z from "zod";
+import { promiseOf, taskOf } from "../../core/tasks.ts";
+import { lastEpoch } from "./delete-disks.ts";
+import { readIntent } from "./job-files.ts";
+import { SnapshotGuest } from "./snapshot-guest.ts";
+import {
+  type DiskGuest,
+  type InterruptedTask,
+  isAtHome,
+  openImages,
+  type PlannedTask,
+  refusal,
+  type TaskOf,
+} from "./task-context.ts";
+import {
+  beginMirror,
+  copyDisksTo,
+  copyOf,
+  createAndFill,
+  hostsSentence,
+  isInPool,
+  type NewVolume,
+  requireRoom,
+  seal,
+} from "./volume-creation.ts";
+import {
+  awaitMirror,
+  diskOf,
+  endMirrors,
+  type GuestVolume,
+  pause,
+  placeOf,
+  resume,
+  volumeOf,
+  volumesIntent,
+} from "./volume-guest.ts";
+
+/** The move of a guest that is off also stores the old `<disk>`, and the epoch of the guest's last run. */
+const stoppedMove = z.object({ disk: z.string(), epoch: z.int(), hasSwitched: z.boolean() });
+const moveIntent = volumesIntent.extend({ stopped: stoppedMove.optional() });
+
+const catchUpPollMs = 20;
+
+export async function moveToPool(
+  subject: DiskGuest,
+  { target, id, ...task }: TaskOf<"move-disk">,
+): Promise<PlannedTask> {
+  const { deps, guest, running, disks, next } = subject;
+  const [pool, disk] = [await deps.pools.named(task.pool), disks.find((each) => each.target === target)];
+  if (disk === undefined || isInPool(deps, disk, pool))
+    return { sentences: [], intent: { version: 1, volumes: [] }, run: async () => {} };
+  // Only policy names the disks of such a guest, so a first start during the move could use the old one.
+  if (running === undefined && deps.startCheck.recordOf(guest) === undefined)
+    throw refusal(
+      `${guest} has never run; copy it with \`berth clone ${guestWord(guest)} NAME --down --pool ${task.pool}\``,
+    );
+  if (readDisk(disk.element)?.exclusive !== true || disk.element.attributes.get("device") === "lun")
+    throw refusal(`the disk ${target} is shared with other guests or passed through, so it cannot move`);
+  await using stopped = running ? undefined : await openImages(deps, guest);
+  const images = running ?? (stopped as GuestImages);
+  const other = disksByTarget(running ? next : await images.definition()).get(target);
+  if (other === undefined || !sameSource(other, disk.element))
+    throw refusal(`the disk ${target} changes at the next start; ${running ? "restart" : "start"} ${guest} first`);
+  if (await stopped?.hasSavedMemory())
+    throw refusal(`${guest} has saved memory, which names its old disks; start it first`);
+  const old = volumeOf(deps, disk);
+  const native = (old && (await deps.pools.volumes(old.pool).snapshots?.list(old.name))) ?? [];
+  if ((await images.snapshots()).length + native.length > 0)
+    throw refusal(`the snapshots of ${guest} would stay behind; delete them first`);
+  const volume = await copyOf(subject, disk, pool, volumeName(guest, target, id, true));
+  await requireRoom(deps, [volume]);
+  const hasCheckpoints = await images.hasCheckpoints();
+  const moves = `The disk ${target} moves to ${placeOf(deps, volume)}`;
+  const state = { disk: writeInline(other), epoch: lastEpoch(deps, guest), hasSwitched: false };
+  return {
+    sentences: [
+      `${moves}${running ? `, and ${guest} pauses for a moment at the end` : ""}. ${describeSource(disk.element)} is kept.`,
+      ...(running
+        ? ["If the pool hangs or the fleet loses its quorum in that moment, the pause lasts until that is repaired."]
+        : []),
+      ...hostsSentence(deps, guest, pool),
+      ...(hasCheckpoints ? ["Its backup checkpoints are deleted, so its next backup must be a full one."] : []),
+    ],
+    places: [placeOf(deps, volume)],
+    xml: writeInline(diskOf(deps, volume)),
+    intent: { version: 1, volumes: [volume], ...(!running && { stopped: state }) },
+    run: (control) =>
+      SnapshotGuest.run({ ...subject, ...control }, function* (guestNow) {
+        if (hasCheckpoints) yield* guestNow.withImages((each) => each.forgetCheckpoints());
+        const copy = () => taskOf(() => copyDisksTo(subject, guestNow.job, [volume]));
+        yield* running
+          ? moveDisk(movePorts(guestNow, volume))
+          : moveStoppedDisk({ ...stoppedPorts(guestNow, volume, state), copy });
+      }),
+  };
+}
+
+export async function recoverMovedDisk(subject: InterruptedTask): Promise<"done" | "undone" | { kept: string }> {
+  const { volumes, stopped } = readIntent(moveIntent, subject);
+  const [volume] = volumes;
+  if (volume === undefined) return "done";
+  if (stopped === undefined)
+    return SnapshotGuest.run(subject, (guestNow) =>
+      recoverMove(movePorts(guestNow, { ...volume, bytes: 0, usedBytes: 0, owner: {} })),
+    );
+  const result = await SnapshotGuest.run(subject, (guestNow) =>
+    recoverStoppedMove(stoppedPorts(guestNow, volume, stopped), stopped.hasSwitched),
+  );
+  if (result !== "unknown") return result;
+  const [old, moved] = [describeSource(elementOf(stopped.disk)), placeOf(subject.deps, volume)];
+  return {
+    kept: `${subject.guest} has run during the move, on ${old} or on ${moved}; its next start uses the latter, so compare them first`,
+  };
+}
+
+function elementOf(xml: string): XmlElement {
+  const parse = parseXml(xml);
+  if (!parse.ok) throw refusal("the job's description of the old disk is damaged");
+  return parse.root;
+}
+
+/** The note keeps a rollback of the policy from returning the guest to the old disk. */
+async function noteLeftDisk(images: GuestImages, target: string): Promise<void> {
+  const definition = await images.definition();
+  const source = describeSource(disksByTarget(definition).get(target) ?? definition);
+  await images.setNote(leftDisksNote, writeInline(leftDisksElement([...leftDisks(definition), { target, source }])));
+}
+
+function hasVolume(definition: XmlElement, place: string): boolean {
+  return writtenDisks(definition).some(({ source, backing }) => [source.place, ...backing].includes(place));
+}
+
+async function requireHere(subject: SnapshotGuest): Promise<void> {
+  if ((await promiseOf(subject.ports().locate())) === "elsewhere")
+    throw refusal(`${subject.job.guest} has to run or be stopped first`);
+}
+
+function stoppedPorts(
+  subject: SnapshotGuest,
+  volume: GuestVolume,
+  state: z.infer<typeof stoppedMove>,
+): Omit<StoppedMovePorts, "copy"> {
+  const { job } = subject;
+  const { deps, guest } = job;
+  return {
+    requireOff: () =>
+      subject.withImages(async (images) => {
+        const isActive = await images.isActive();
+        if (
+          isActive ||
+          !isAtHome(deps, guest) ||
+          deps.ownership.guest(guest)?.owned ||
+          lastEpoch(deps, guest) > state.epoch
+        )
+          throw refusal(`${guest} was started meanwhile`);
+      }),
+    define: (which) =>
+      subject.withImages(async (images) => {
+        if (which === "new") await noteLeftDisk(images, volume.target);
+        const image = which === "new" ? diskOf(deps, volume) : elementOf(state.disk);
+        await images.redefineDisk(volume.target, (disk) => withImageOf(disk, image));
+      }),
+    saveSwitch: () =>
+      taskOf(() => job.save({ version: 1, volumes: [volume], stopped: { ...state, hasSwitched: true } })),
+    *usesNewVolume() {
+      yield* taskOf(() => requireHere(subject));
+      return yield* subject.withImages(async (images) => ({
+        now: (await images.isActive()) ? hasVolume(await images.definition(), placeOf(deps, volume)) : undefined,
+        next: hasVolume(await images.definition({ inactive: true }), placeOf(deps, volume)),
+      }));
+    },
+    hasRun: () => lastEpoch(deps, guest) > state.epoch,
+    // No claim names the record of a guest that is off, so another host could otherwise start it on the old disk.
+    record: () =>
+      taskOf(async () => {
+        await subject.record();
+        await subject.until("the other hosts have not got the guest's record", async () => {
+          const record = deps.records.get(guest);
+          return record !== undefined && deps.pools.records.hasSpread(guest, record);
+        });
+      }),
+    removeNewVolume: () => taskOf(() => deps.pools.volumes(volume.pool).remove(volume.name)),
+  };
+}
+
+function movePorts(subject: SnapshotGuest, volume: NewVolume): MovePorts {
+  const { job } = subject;
+  const { deps } = job;
+  return {
+    mirror: () =>
+      subject.withImages(async (images) => {
+        deps.pools.filling.begin(volume.name);
+        await createAndFill(job, [volume], async (filling) => {
+          await beginMirror(deps, images, volume);
+          await awaitMirror(images, volume, filling);
+        });
+        await seal(job, volume, true);
+      }),
+    endMirror: () => taskOf(() => endMirrors(job, [volume])),
+    pause: () => taskOf(() => pause(job)),
+    resume: () => taskOf(() => resume(job)),
+    catchUp: (limitMs) =>
+      subject.withImages(async (images) => {
+        let fraction = 0;
+        const onProgress = (now: number) => {
+          fraction = now || 1;
+        };
+        for (const endMs = performance.now() + limitMs; ; await delay(catchUpPollMs)) {
+          await awaitMirror(images, volume, { onProgress, signal: job.signal });
+          if (fraction >= 1 || performance.now() > endMs) return fraction >= 1;
+        }
+      }),
+    pivot: () =>
+      subject.withImages(async (images) => {
+        deps.pools.filling.switchTo(volume.name);
+        await noteLeftDisk(images, volume.target);
+        await images.mirrors.end(volume.target, true);
+      }),
+    usesNewVolume: () =>
+      taskOf(async () => {
+        await requireHere(subject);
+        return hasVolume(await promiseOf(subject.withImages((images) => images.definition())), placeOf(deps, volume));
+      }),
+    record: () => taskOf(() => subject.record().then(() => deps.pools.filling.end(volume.name))),
+    removeNewVolume: () => taskOf(() => deps.pools.volumes(volume.pool).remove(volume.name)),
+  };
+}

@@ -1,0 +1,118 @@
+/** What only volumes with a replica on each of two hosts have. */
+import { AgentError } from "@berth/runtime/agent-error";
+import type { PoolOf } from "@berth/runtime/config/pool";
+import { deviceBytes, isInSync, replicaState } from "./drbd-device.ts";
+import type { VolumeResource } from "./drbd-resource-file.ts";
+import { requireResource } from "./local-replicas.ts";
+import { allocatedBytes, dataPath } from "./logical-volumes.ts";
+import type { ReplicaCall, ReplicaRequest, ReplicaResponse } from "./replica-calls.ts";
+import type { OpenVolume } from "./volumes.ts";
+
+export interface ReplicaHosts {
+  call<Call extends ReplicaCall>(
+    host: string,
+    call: Call,
+    request: ReplicaRequest<Call>,
+  ): Promise<ReplicaResponse<Call>>;
+  isMember(host: string): boolean;
+}
+
+/** Any host can read and restore replicas. The other methods need one of the pool's two hosts. */
+export class MirroredVolumes {
+  readonly #pool: PoolOf<"drbd">;
+  readonly #hosts: ReplicaHosts;
+
+  constructor(pool: PoolOf<"drbd">, hosts: ReplicaHosts) {
+    this.#pool = pool;
+    this.#hosts = hosts;
+  }
+
+  get hosts(): readonly string[] {
+    return this.#pool.hosts.map(({ host }) => host);
+  }
+
+  /** A host that has left the fleet is never asked, so that the other one's replicas can be listed and deleted. */
+  get members(): readonly string[] {
+    return this.hosts.filter((host) => this.#hosts.isMember(host));
+  }
+
+  replicas(name: string) {
+    return this.onEach("readReplica", { pool: this.#pool, name });
+  }
+
+  surveys() {
+    return this.onEach("surveyReplicas", { pool: this.#pool });
+  }
+
+  /** Returns DRBD's state on this host, unless both replicas are connected and up to date. */
+  whyNotInSync(name: string): string | undefined {
+    const resource = requireResource(name);
+    return isInSync(resource)
+      ? undefined
+      : `the replicas of ${name} are not in sync (${/.* ds:\S+/.exec(replicaState(resource)) ?? "it is down"})`;
+  }
+
+  /** For each host, its replica and the space that a growth would take there. */
+  async surveyGrowth(name: string, bytes: number) {
+    const [surveys, size] = [await this.surveys(), deviceBytes(requireResource(name))];
+    return (await this.replicas(name)).map((replica, index) => {
+      const { freeBytes = 0, extentBytes } = surveys[index] ?? {};
+      const neededBytes = allocatedBytes(bytes, extentBytes) - allocatedBytes(size, extentBytes);
+      return { ...replica, freeBytes, neededBytes };
+    });
+  }
+
+  /** Frees the extensions of an interrupted growth. Returns false if a host states the new size, which both then must. */
+  async abandonGrowth(name: string, bytes: number): Promise<boolean> {
+    await this.onEach("shrinkReplica", { pool: this.#pool, name }).catch(ifOlderHost);
+    return (await this.replicas(name)).every(({ resource }) => (resource?.bytes ?? 0) < bytes);
+  }
+
+  async restore(host: string, resource: VolumeResource): Promise<void> {
+    await this.#hosts.call(host, "restoreReplica", resource);
+  }
+
+  async isEqual(name: string, offset: number, bytes: number): Promise<boolean> {
+    const [one, other] = await this.onEach("digestReplica", { pool: this.#pool, name, offset, bytes });
+    return one?.digest === other?.digest;
+  }
+
+  /**
+   * Opens this host's replica below DRBD, which would not promote it without its peer. It is only for reading, and the
+   * caller must know that the replica is current and that no guest writes to it.
+   */
+  openAlone(name: string): OpenVolume {
+    const resource = requireResource(name);
+    const state = replicaState(resource);
+    if (!/ ds:(?:UpToDate|Consistent)\//.test(state) || state.includes("/Primary"))
+      throw new AgentError(
+        "REFUSED",
+        `this host has no complete and idle replica of ${name} (${state || "it is down"})`,
+      );
+    // The logical volume is rounded up to whole extents.
+    const image = {
+      driver: "raw",
+      size: resource.bytes,
+      file: { driver: "host_device", filename: dataPath(resource) },
+    };
+    // DRBD writes past the page cache of its disk.
+    return {
+      path: `json:${JSON.stringify(image)}`,
+      format: "raw",
+      options: ["-T", "none"],
+      [Symbol.asyncDispose]: async () => {},
+    };
+  }
+
+  /** Waits for both hosts even if one fails, so that no cleanup overtakes the other's work. */
+  async onEach<Call extends ReplicaCall>(call: Call, request: ReplicaRequest<Call>) {
+    const calls = this.members.map(async (host) => ({ ...(await this.#hosts.call(host, call, request)), host }));
+    await Promise.allSettled(calls);
+    return Promise.all(calls);
+  }
+}
+
+/** A host of release 0.4.0 answers a call that it lacks with this code, which these calls otherwise do not use. */
+export function ifOlderHost(error: unknown): undefined {
+  if (!(error instanceof AgentError && error.code === "NOT_FOUND")) throw error;
+}

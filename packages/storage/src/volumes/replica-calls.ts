@@ -1,0 +1,65 @@
+import * as z from "zod";
+import { resourceName, resourceSchema } from "./drbd-resource-file.ts";
+import { markSchema } from "./owner-mark.ts";
+
+const { pool } = resourceSchema.shape;
+const named = z.object({ pool, name: resourceName });
+const nothing = z.object({});
+
+/** The calls to a host of the pool. Their names and fields are part of the wire format. */
+export const replicaCalls = {
+  surveyReplicas: [
+    z.object({ pool }),
+    z.object({
+      node: z.string(),
+      names: z.array(z.string()),
+      takenSlots: z.array(z.int()),
+      totalBytes: z.number(),
+      freeBytes: z.number(),
+      /** Hosts of release 0.4.0 send none. */
+      extentBytes: z.number().optional(),
+    }),
+  ],
+  /** `disk` is DRBD's state of the local disk. `hasData` is false unless both logical volumes are whole. */
+  readReplica: [
+    named,
+    z.object({
+      resource: resourceSchema.optional(),
+      hasData: z.boolean(),
+      isPrimary: z.boolean(),
+      disk: z.string(),
+      /** Absent if the replica does not show its fleet, or the host has release 0.4.0. */
+      fleet: z.string().optional(),
+      mark: markSchema.omit({ fleet: true }).optional(),
+    }),
+  ],
+  createReplica: [resourceSchema, nothing],
+  /** Adds an erased extension, which the device does not use yet. */
+  extendReplica: [resourceSchema, nothing],
+  describeReplica: [resourceSchema, nothing],
+  /** Recreates what is missing. DRBD fills a replica with new metadata from its peer, and never the reverse. */
+  restoreReplica: [resourceSchema, nothing],
+  removeReplica: [named, nothing],
+  // Hosts of release 0.4.0 lack the following calls.
+  /** Both hosts run it at once. It shows whether a connection on the resource's port succeeds in either direction. */
+  probeLink: [resourceSchema, z.object({ isConnected: z.boolean() })],
+  /** `fraction` is absent unless the replica is being erased. With `stop`, the call that erases it fails. */
+  followErasure: [named.extend({ stop: z.boolean() }), z.object({ fraction: z.number().optional() })],
+  /** Frees an extension that the resource file does not state. */
+  shrinkReplica: [named, nothing],
+  digestReplica: [
+    named.extend({
+      offset: z.int().min(0),
+      bytes: z
+        .int()
+        .min(1)
+        .max(2 ** 26),
+    }),
+    z.object({ digest: z.string() }),
+  ],
+} as const;
+
+type Calls = typeof replicaCalls;
+export type ReplicaCall = keyof Calls;
+export type ReplicaRequest<Call extends ReplicaCall> = z.infer<Calls[Call][0]>;
+export type ReplicaResponse<Call extends ReplicaCall> = z.infer<Calls[Call][1]>;
