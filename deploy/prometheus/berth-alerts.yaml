@@ -209,7 +209,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Guests with only one current replica (fleet {{ $labels.fleet }})"
-          description: "Bring the other host, its disk or the replication link back. The resync starts by itself; until it ends, the guest cannot fail over. `berth status` has the details."
+          description: "Bring the other host, its disk or the replication link back, and run `berth pool repair` if a disk of a pool is new. The resync starts by itself; until it ends, the guest cannot fail over. `berth status` has the details."
           runbook: "docs/troubleshooting.md#one_replica"
       - alert: BerthReplicaUnmanaged
         expr: 'max by (fleet) (berth_finding{code="REPLICA_UNMANAGED",level!="itself"}) > 0'

@@ -56,6 +56,16 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
     commands: { "new $g $small --pool tank --push --dry-run": ["exit: 0 -> 6"] },
   },
   {
+    wasWrong: "A disk that was added beside a pool's volume got a name that `pool delete-volume` refused.",
+    conditions: ["running", "pinned"],
+    commands: {
+      "attach $g --disk 2M": [
+        /^files tank\/\w+-vdb\.qcow2: "00" -> absent$/,
+        /^files tank\/berth-\w+-vdb-HEX\.qcow2: absent -> "00"$/,
+      ],
+    },
+  },
+  {
     wasWrong: "A guest was not built if a site had its own use for the tag `libvirt_firmware`.",
     conditions: ["running"],
     commands: { "converge /run/tag1.cf --embedded --state-dir /run/tag1": ["exit: 1 -> 0"] },

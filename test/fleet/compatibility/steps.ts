@@ -87,7 +87,8 @@ export function stepsFor(condition: Condition): Step[] {
     unless(["no quorum"], "snapshot delete $g second"),
     unless(["no quorum"], "clone $g $g-copy --down"),
     unless(["no quorum"], "set $g --disk 6M"),
-    unless([...off, "no quorum"], "set $g --pool tank"),
+    // Release 0.4.0 refuses to move a stopped guest, after which every later step would differ.
+    ...(is("stopped") ? [] : [unless([...off, "no quorum"], "set $g --pool tank")]),
     unless(blocked, "attach $g --disk 2M"),
     unless(["held"], "set $g --cpus 2 --memory 64M"),
     unless(["held"], "attach $g --bridge br0"),

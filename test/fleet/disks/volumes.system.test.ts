@@ -9,7 +9,7 @@ import { diskSite, diskXml } from "./site.ts";
 const { fleet, sh, run } = diskSite(
   1,
   [{ name: "web", devices: diskXml("web.qcow2") }],
-  "qemu-img create -f qcow2 web.qcow2 4M; mkdir one two",
+  "qemu-img create -f qcow2 web.qcow2 4M; mkdir one two three four",
 );
 const agent = () => agentOf(fleet().host("h1"));
 const listed = async () => (await agent().volumes("one")).items;
@@ -100,6 +100,22 @@ test("a volume is kept while a process reads it as a backing image", async () =>
     qemu-nbd --fork --pid-file /run/user.pid -k /run/user.sock top.qcow2 >/dev/null 2>&1`);
   expect(await run(deletion, refused)).toContain("a process has it open");
   await sh("kill $(cat /run/user.pid)");
+});
+
+test("a guest that is off moves with its data, and a disk that it gets there is a volume too", async () => {
+  for (const pool of ["three", "four"]) await run(`pool add ${pool} dir:${nasPath}/${pool} --rate 64M`);
+  await run("clone web app --pool three");
+  await expect.poll(() => sh("virsh domstate app").catch(String), { timeout: 60_000 }).toContain("running");
+  await run("stop app --yes");
+  await sh("qemu-io -c 'write -P 7 1M 1M' three/*.qcow2");
+  await run("set app --pool four");
+  expect(await sh("qemu-io -r -c 'read -P 7 1M 1M' four/*.qcow2")).not.toContain("failed");
+  await run("attach app --disk 1M");
+  const { items } = await agent().volumes("four");
+  expect(items).toMatchObject(Array(2).fill({ owner: "this-fleet", created_for: "app" }));
+  await run("start app");
+  expect(await sh("virsh domblklist app")).not.toContain("/three/");
+  await run(`pool delete-volume three ${(await agent().volumes("three")).items[0]?.name} --yes`);
 });
 
 test.each([

@@ -118,7 +118,7 @@ export const diskSteps: readonly StepKind[] = [
         at.model.spareDisks.push({ ...disk });
         disk.files = [];
         const files = () => at.site.runningCopy(at.guest)?.disks.get(target)?.files ?? [];
-        at.expect(`${target} of ${at.guest} is in the pool`, () => inPool(at, files()) !== undefined);
+        if (runs(at)) at.expect(`${target} of ${at.guest} is in the pool`, () => inPool(at, files()) !== undefined);
       }
     },
   },

@@ -28,6 +28,14 @@ const stateOf = (host: Host, name: string) => bed.sh(host, `echo $(drbdadm role 
 const breakDisk = (host: Host, disk: string) =>
   bed.sh(host, `dmsetup reload ${disk} --table '0 ${sectors} error'; dmsetup resume ${disk}`);
 
+async function detach(): Promise<void> {
+  await berth("detach db --disk vda --timeout 3s || true");
+  // The guest has no driver that would release the disk, which a reset does in its place.
+  await bed.sh("h1", "virsh reset db");
+  const name = await volume("db-vda");
+  await expect.poll(() => stateOf("h1", name), soon).toContain("Secondary/Secondary");
+}
+
 async function attach(host: Machine): Promise<void> {
   await enableLvm(host);
   const create = (disk: string, index: number) =>
@@ -84,15 +92,18 @@ it("a growth that waits for a resync can be canceled", async () => {
 it("a detached disk is demoted and reconnected, but an operator may promote it", async () => {
   await berth("attach db --disk 4M");
   const name = await volume("db-vda");
-  await berth("detach db --disk vda --timeout 3s || true");
-  // The guest has no driver that would release the disk, which a reset does in its place.
-  await bed.sh("h1", "virsh reset db");
-  await expect.poll(() => stateOf("h1", name), soon).toContain("Secondary/Secondary");
+  await detach();
   await bed.sh("h1", `drbdadm primary ${name}`);
   expect(await berth("pool repair main")).toContain("lacks no replica");
   expect(await stateOf("h1", name)).toContain("Primary/Secondary");
   await bed.sh("h1", `drbdadm secondary ${name}; drbdadm disconnect ${name}`);
   await expect.poll(() => stateOf("h1", name), soon).toContain("UpToDate/UpToDate");
+});
+
+it("a rollback gives the detached disk back to the running guest", async () => {
+  await berth("policy rollback --yes --wait");
+  await expect.poll(() => bed.sh("h1", "virsh domblklist db"), soon).toContain(await volume("db-vda"));
+  await detach();
 });
 
 it("`pool verify` finds a block that differs, and leaves it", async () => {

@@ -2,14 +2,18 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { DiskRequest, DiskResponse, GuestId, GuestView } from "@berth/claims";
-import type { GuestDisk } from "@berth/domain-xml";
+import { type GuestDisk, volumeNameIn, writeInline } from "@berth/domain-xml";
 import { definedDisks, isAttached, isDefined, isReleased, type WantedDisk } from "@berth/records/disk-users";
+import { reasonOf } from "@berth/runtime/agent-error";
+import type { Pool } from "@berth/runtime/config/pool";
 import { mapInSlices } from "@berth/runtime/process/time-slices";
-import { classifyDisk, diskHost, inspectDisks } from "@berth/storage";
+import { classifyDisk, type DiskSource, diskHost, inspectDisks } from "@berth/storage";
+import type { Volumes } from "@berth/storage/volumes";
 import type { HostContext } from "../core/host-context.ts";
 import type { ProtocolLoop } from "../core/protocol-loop.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import { effectiveDefinition } from "../policy/effective-definition.ts";
+import type { DiskAccess } from "../storage/disk-access.ts";
 import type { StateRecordStore } from "../storage/records/state-record-store.ts";
 import type { StateRecorder } from "../storage/records/state-recorder.ts";
 import { localUse, matchesDisk } from "./local-writers.ts";
@@ -21,6 +25,11 @@ export interface DiskClaimsDependencies extends Pick<HostContext, "config" | "po
   readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory">;
   readonly records: Pick<StateRecordStore, "get" | "guests">;
   readonly recorder: Pick<StateRecorder, "request">;
+  readonly diskAccess: Pick<DiskAccess, "holderOf" | "use">;
+  readonly pools: {
+    volumeAt(disk: DiskSource): { readonly pool: Pool; readonly name: string } | undefined;
+    volumes(pool: Pool): Volumes;
+  };
 }
 
 /** How long a convergence run waits for a record or a ballot. The next run tries again. */
@@ -43,7 +52,22 @@ export class DiskClaims {
     // Without this record, another host would take the disk for one that the guest has released.
     recorder.request(guest);
     const record = await poll(() => [records.get(guest)].find((held) => held && isDefined(held, wanted)));
-    return record ? this.#claim(guest, disk, wanted, record) : "the guest's new definition is not recorded yet";
+    if (record === undefined) return "the guest's new definition is not recorded yet";
+    return (await this.#claim(guest, disk, wanted, record)) ?? this.#promote(guest, disk.place);
+  }
+
+  /** A mirrored volume is demoted after a detach. No record covers its replicas then, so both must be in sync. */
+  async #promote(guest: GuestId, place: string): Promise<string | undefined> {
+    const { pools, diskAccess } = this.#deps;
+    const volume =
+      volumeNameIn(place) === undefined ? undefined : pools.volumeAt({ type: "block", place, servers: [] });
+    if (volume === undefined || diskAccess.holderOf(place) === guest) return undefined;
+    const volumes = pools.volumes(volume.pool);
+    const xml = `<domain><devices>${writeInline(volumes.disk(volume.name))}</devices></domain>`;
+    return (
+      volumes.mirror?.whyNotInSync(volume.name) ??
+      diskAccess.use(guest, "start", (acquire) => acquire(xml)).then(() => undefined, reasonOf)
+    );
   }
 
   /**

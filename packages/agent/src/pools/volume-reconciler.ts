@@ -1,6 +1,5 @@
 /** Brings up, demotes and watches each replica of a pool's volume on this host, with or without a guest. */
 import type { GuestId } from "@berth/claims";
-import type { ReplicaReport } from "@berth/p2p/agent-notice";
 import { type LocalVolume, type Upkeep, upkeepOf } from "@berth/records/replicas/volume-upkeep";
 import { disksOf } from "@berth/records/written-disks";
 import { reasonOf } from "@berth/runtime/agent-error";
@@ -26,6 +25,7 @@ import type { Service } from "../core/service.ts";
 import type { DiskAccess } from "../storage/disk-access.ts";
 import type { StateRecordStore } from "../storage/records/state-record-store.ts";
 import type { ReplicaController } from "../storage/replica-controller.ts";
+import type { WatchedVolume } from "../storage/replication-monitor.ts";
 import type { PoolService } from "./pool-service.ts";
 import { hasVolume } from "./volume-records.ts";
 
@@ -103,8 +103,7 @@ export class VolumeReconciler implements Service {
     this.#guests.clear();
   }
 
-  /** Returns the volumes for status, each with the guest that has it, or else with its own name. */
-  watched(): readonly (Pick<ReplicaReport, "guest" | "resource"> & { readonly problem: string | undefined })[] {
+  watched(): readonly WatchedVolume[] {
     return this.#resources().flatMap((resource) => {
       const { name } = resource;
       if (this.#jobsOn(name, undefined)) return [];

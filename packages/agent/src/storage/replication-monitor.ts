@@ -5,7 +5,6 @@ import { devicePath } from "@berth/storage/volumes";
 import type { HostContext } from "../core/host-context.ts";
 import { ReplicatedValue } from "../core/replicated-value.ts";
 import type { NoticeHandlers, NoticeOf, Service } from "../core/service.ts";
-import type { VolumeReconciler } from "../pools/volume-reconciler.ts";
 import type { StateRecordStore } from "./records/state-record-store.ts";
 import type { ReplicaController } from "./replica-controller.ts";
 import type { ReplicaPairs, ReplicaReader } from "./replica-reader.ts";
@@ -17,6 +16,12 @@ interface Dependencies extends Pick<HostContext, "clock" | "network" | "domains"
   readonly replicaReader: Pick<ReplicaReader, "disksOfRecord" | "disksAt" | "recent">;
 }
 
+/** A replica of a pool's volume. `guest` is the volume's own name if no guest has it. */
+export interface WatchedVolume extends Pick<ReplicaReport, "guest" | "resource"> {
+  /** What DRBD's state does not show. */
+  readonly problem: string | undefined;
+}
+
 /** Slightly above the replica controller's poll interval, so that status needs no extra tool runs. */
 const maxAgeMs = 3_000;
 /** Limits that keep a notice within its maximum size. */
@@ -26,7 +31,7 @@ const limits = { reports: 400, chars: 500 };
 export class ReplicationMonitor implements Service {
   readonly handlers: NoticeHandlers;
   /** Set once the jobs exist, on which the reconciler depends. */
-  volumes: Pick<VolumeReconciler, "watched"> = { watched: () => [] };
+  volumes: { watched(): readonly WatchedVolume[] } = { watched: () => [] };
   readonly #deps: Dependencies;
   readonly #replicated: ReplicatedValue<"replication">;
   #notice: NoticeOf<"replication"> | undefined;

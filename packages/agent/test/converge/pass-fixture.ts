@@ -57,6 +57,8 @@ export class PassFixture {
         connections: new HypervisorConnections({ config: this.#config, open: async () => this.hypervisor }),
       },
       policy: this.#policy,
+      diskAccess: {} as never,
+      pools: {} as never,
       domains: new DomainState(),
       ownership: { view, owns: () => this.owned, guest: () => undefined },
       startCheck: {

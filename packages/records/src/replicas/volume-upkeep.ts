@@ -7,7 +7,7 @@ export interface LocalVolume {
     | undefined;
   /** Whether it has been up in this run of the agent. An operator takes a replica down to work on it. */
   readonly hasBeenUp: boolean;
-  /** Whether a job is creating, changing or deleting the volume. */
+  /** Whether a job concerns the volume or its guest, which may be about to get it. */
   readonly isInJob: boolean;
   /** Whether its logical volumes are active, and the last read of them has failed. */
   readonly hasDeadDisk: boolean;
@@ -24,13 +24,11 @@ export type Upkeep = "start" | "connect" | "demote" | "detach" | "unmap";
 
 export function upkeepOf(volume: LocalVolume): Upkeep | undefined {
   const { state, hasDeadDisk } = volume;
-  // A repair may be what a job is waiting for, and it needs the dead disk out of the way.
   if (hasDeadDisk && (state === undefined || state.disk === "Diskless")) return "unmap";
   // The error may pass, so the only copy of the data stays attached.
   if (hasDeadDisk && state?.peerDisk === "UpToDate") return "detach";
-  if (volume.isInJob) return undefined;
   if (state === undefined) return volume.hasBeenUp ? undefined : "start";
   // A primary that loses its peer suspends its I/O, and then hangs every program that reads it, such as LVM.
-  if (state.role === "Primary" && volume.isLeftPrimary && !volume.isOpen()) return "demote";
+  if (state.role === "Primary" && volume.isLeftPrimary && !volume.isInJob && !volume.isOpen()) return "demote";
   return state.connection === "StandAlone" && !volume.isRejoined && volume.hasLinkAddress ? "connect" : undefined;
 }

@@ -19,7 +19,7 @@ test.each<[string, Partial<LocalVolume>, string | undefined]>([
   ["is in sync", {}, undefined],
   ["is down", { state: undefined }, "start"],
   ["was taken down by an operator", { state: undefined, hasBeenUp: true }, undefined],
-  ["is down while a job deletes it", { state: undefined, isInJob: true }, undefined],
+  ["is down after a power cut during its job", { state: undefined, isInJob: true }, "start"],
   ["was left primary by Berth", left, "demote"],
   ["was left primary, and is open", { ...left, isOpen: () => true }, undefined],
   ["is primary for a job that attaches it", { ...left, isInJob: true }, undefined],

@@ -9,14 +9,8 @@ import { runCephTool } from "../ceph/ceph-tool.ts";
 import { ToolError } from "../run-tool.ts";
 import { endToolsOn } from "../tool-processes.ts";
 import { marksIn, markText, type VolumeMark } from "./owner-mark.ts";
-import {
-  bytesPerSecondOf,
-  type Capabilities,
-  type OpenVolume,
-  type Space,
-  type VolumeSnapshots,
-  type Volumes,
-} from "./volumes.ts";
+import { bytesPerSecondOf, type OpenVolume } from "./transfer.ts";
+import type { Capabilities, Space, VolumeSnapshots, Volumes } from "./volumes.ts";
 
 /** A removal or rollback takes as long as the image is large. */
 const slowMs = 86_400_000;

@@ -9,7 +9,8 @@ import { runTool, ToolError } from "../run-tool.ts";
 import { asUser, type StorageUser, setStorageUser } from "../storage-user.ts";
 import { endToolsOn } from "../tool-processes.ts";
 import { markPath, marksIn, markText, type VolumeMark, withMark } from "./owner-mark.ts";
-import { bytesPerSecondOf, type Capabilities, type Space, type Volumes } from "./volumes.ts";
+import { bytesPerSecondOf } from "./transfer.ts";
+import type { Capabilities, Space, Volumes } from "./volumes.ts";
 
 /** A share can be slow to respond while a copy saturates it. */
 const busy = { timeoutMs: 60_000 };

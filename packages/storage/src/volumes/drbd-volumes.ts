@@ -12,14 +12,8 @@ import { requireResource } from "./local-replicas.ts";
 import { allocatedBytes } from "./logical-volumes.ts";
 import { ifOlderHost, MirroredVolumes, type ReplicaHosts } from "./mirrored-volumes.ts";
 import type { VolumeMark } from "./owner-mark.ts";
-import {
-  bytesPerSecondOf,
-  type Capabilities,
-  type OpenVolume,
-  type Progress,
-  type Space,
-  type Volumes,
-} from "./volumes.ts";
+import { bytesPerSecondOf, type OpenVolume, type Progress } from "./transfer.ts";
+import type { Capabilities, Space, Volumes } from "./volumes.ts";
 
 const waitMs = 40_000;
 const progressMs = 1_000;

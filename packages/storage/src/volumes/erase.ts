@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { runTool } from "../run-tool.ts";
-import type { Progress } from "./volumes.ts";
+import type { Progress } from "./transfer.ts";
 
 const timeoutMs = 86_400_000;
 const mebibyte = 2 ** 20;

@@ -11,4 +11,5 @@ export { hasReadError, isMapped, unmap } from "./logical-volumes.ts";
 export type { MirroredVolumes, ReplicaHosts } from "./mirrored-volumes.ts";
 export { type VolumeMark, withMark } from "./owner-mark.ts";
 export { type ReplicaCall, replicaCalls } from "./replica-calls.ts";
+export type { OpenVolume, Progress } from "./transfer.ts";
 export type * from "./volumes.ts";

@@ -32,13 +32,13 @@ import {
 } from "./logical-volumes.ts";
 import type { VolumeMark } from "./owner-mark.ts";
 import type { ReplicaRequest, ReplicaResponse } from "./replica-calls.ts";
-import { bytesPerSecondOf, type Progress } from "./volumes.ts";
+import { bytesPerSecondOf, type Progress } from "./transfer.ts";
 
 export class LocalReplicas {
   readonly #fencePeer: string;
   readonly #fleet: string;
   readonly #queues = new Map<string, Promise<unknown>>();
-  readonly #erasures = new Map<string, { readonly stop: AbortController; fraction?: number }>();
+  readonly #erasures = new Map<string, { readonly stop: AbortController; fraction: number }>();
 
   constructor(fencePeer: string, fleet: string) {
     this.#fleet = fleet;
@@ -239,7 +239,7 @@ export class LocalReplicas {
 
   /** The work can be stopped from its request on, also while it waits for its turn. */
   #erasing(name: string, work: (progress: Progress) => Promise<void>): Promise<object> {
-    const erasure: { readonly stop: AbortController; fraction?: number } = { stop: new AbortController() };
+    const erasure = { stop: new AbortController(), fraction: 0 };
     // The host that has asked for an earlier erasure has given its job up.
     this.#erasures.get(name)?.stop.abort(new AgentError("ABORTED", "the zeroing has begun again"));
     this.#erasures.set(name, erasure);

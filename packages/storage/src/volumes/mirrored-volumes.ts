@@ -1,12 +1,12 @@
 /** What only volumes with a replica on each of two hosts have. */
-import { AgentError } from "@berth/runtime/agent-error";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { PoolOf } from "@berth/runtime/config/pool";
 import { deviceBytes, isInSync, replicaState } from "./drbd-device.ts";
 import type { VolumeResource } from "./drbd-resource-file.ts";
 import { requireResource } from "./local-replicas.ts";
 import { allocatedBytes, dataPath } from "./logical-volumes.ts";
 import type { ReplicaCall, ReplicaRequest, ReplicaResponse } from "./replica-calls.ts";
-import type { OpenVolume } from "./volumes.ts";
+import type { OpenVolume } from "./transfer.ts";
 
 export interface ReplicaHosts {
   call<Call extends ReplicaCall>(
@@ -106,7 +106,13 @@ export class MirroredVolumes {
 
   /** Waits for both hosts even if one fails, so that no cleanup overtakes the other's work. */
   async onEach<Call extends ReplicaCall>(call: Call, request: ReplicaRequest<Call>) {
-    const calls = this.members.map(async (host) => ({ ...(await this.#hosts.call(host, call, request)), host }));
+    const calls = this.members.map(async (host) => {
+      const response = await this.#hosts.call(host, call, request).catch((error: unknown) => {
+        if (!(error instanceof AgentError) || error.message.includes(host)) throw error;
+        throw new AgentError(error.code, `on ${host}: ${reasonOf(error)}`);
+      });
+      return { ...response, host };
+    });
     await Promise.allSettled(calls);
     return Promise.all(calls);
   }

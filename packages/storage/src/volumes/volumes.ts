@@ -1,7 +1,7 @@
 import type { XmlElement } from "@berth/domain-xml";
-import type { ImageFile } from "../image-files.ts";
 import type { MirroredVolumes } from "./mirrored-volumes.ts";
 import type { VolumeMark } from "./owner-mark.ts";
+import type { OpenVolume, Progress } from "./transfer.ts";
 
 export interface Space {
   readonly totalBytes: number;
@@ -22,12 +22,6 @@ export interface Capabilities {
   readonly bytesPerSecond: number | undefined;
 }
 
-/** Follows work that takes as long as a volume is large. */
-export interface Progress {
-  readonly signal: AbortSignal;
-  onProgress(fraction: number): void;
-}
-
 export interface VolumeSnapshot {
   readonly name: string;
   readonly timestamp: string;
@@ -40,15 +34,6 @@ export interface VolumeSnapshots {
   change(verb: "create" | "rename" | "rollback" | "rm", volume: string, ...snapshots: string[]): Promise<void>;
   /** No host can start a guest whose volume has another name, which protects a rollback. */
   renameVolume(volume: string, to: string): Promise<void>;
-}
-
-export function bytesPerSecondOf({ mibPerSecond }: { readonly mibPerSecond?: number }): number | undefined {
-  return mibPerSecond && mibPerSecond * 2 ** 20;
-}
-
-/** How qemu-img reaches a volume. */
-export interface OpenVolume extends ImageFile, AsyncDisposable {
-  readonly options?: readonly string[];
 }
 
 /**

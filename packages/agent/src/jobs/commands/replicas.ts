@@ -54,7 +54,7 @@ export const repairReplicas = commandRow({
 export const verifyReplicas = commandRow({
   request: z.strictObject({ kind: z.literal("verify-replicas"), pool: name }),
   summary: "Compares the replicas of each volume of a DRBD pool. It changes nothing, and fails if they differ.",
-  right: "socket",
+  right: "root",
   text: ({ pool }) => `pool verify ${pool}`,
   // A comparison can take days, and must not block a repair.
   guests: ({ pool }) => [`comparison/${pool}`],

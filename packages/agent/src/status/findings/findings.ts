@@ -218,7 +218,7 @@ export const findingRules = {
     alert: { of: "fleet", after: "5m" },
     title: "Guests with only one current replica",
     whatToDo:
-      "Bring the other host, its disk or the replication link back. The resync starts by itself; until it ends, the guest cannot fail over.",
+      "Bring the other host, its disk or the replication link back, and run `berth pool repair` if a disk of a pool is new. The resync starts by itself; until it ends, the guest cannot fail over.",
     find: replication.oneReplica,
   },
   REPLICA_UNMANAGED: {

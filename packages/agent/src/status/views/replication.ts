@@ -1,3 +1,4 @@
+import { volumeNameIn } from "@berth/domain-xml";
 import { legacyIsSuspended } from "../../core/legacy-text.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ReplicationItem } from "../items/status-items.ts";
@@ -5,14 +6,22 @@ import { memoizePerSnapshot } from "./memoize.ts";
 import { reachabilityByHost } from "./reachability.ts";
 
 export const replicationItems = memoizePerSnapshot((snapshot: AgentSnapshot): readonly ReplicationItem[] => {
-  const reports = [...(snapshot.replication ?? [])]
-    .flatMap(([host, { replicas }]) => replicas.map((report) => ({ ...report, host })))
+  const isFresh = ({ host }: { readonly host: string }) => reachabilityByHost(snapshot).get(host)?.isReachable === true;
+  const all = [...(snapshot.replication ?? [])].flatMap(([host, { replicas }]) =>
+    replicas.map((report) => ({ ...report, host })),
+  );
+  // A pool's volume may have left its guest since an unreachable host reported it.
+  const users = new Map(
+    all.filter((each) => isFresh(each) && volumeNameIn(each.resource)).map((each) => [each.resource, each.guest]),
+  );
+  const reports = all
+    .map((report) => (isFresh(report) ? report : { ...report, guest: users.get(report.resource) ?? report.guest }))
     .sort((a, b) => a.guest.localeCompare(b.guest) || a.host.localeCompare(b.host));
   const pairs = Map.groupBy(reports, ({ guest, resource }) => JSON.stringify([guest, resource]));
   return [...pairs.values()].flatMap((pair): ReplicationItem[] => {
     const [first] = pair;
     if (first === undefined) return [];
-    const fresh = pair.filter(({ host }) => reachabilityByHost(snapshot).get(host)?.isReachable === true);
+    const fresh = pair.filter(isFresh);
     const known = fresh.filter(({ role }) => role !== "unknown");
     const percent = known.find(({ resyncPercent }) => resyncPercent !== undefined)?.resyncPercent;
     const outOfSync = percent === undefined ? "degraded" : "resyncing";
