@@ -104,8 +104,8 @@ test("a volume is kept while a process reads it as a backing image", async () =>
 
 test("a guest that is off moves with its data, and a disk that it gets there is a volume too", async () => {
   for (const pool of ["three", "four"]) await run(`pool add ${pool} dir:${nasPath}/${pool} --rate 64M`);
-  await run("clone web app --pool three");
-  await expect.poll(() => sh("virsh domstate app").catch(String), { timeout: 60_000 }).toContain("running");
+  await run("clone web app --pool three --host h1");
+  await expect.poll(() => sh("virsh domstate app").catch(String), { timeout: 30_000 }).toContain("running");
   await run("stop app --yes");
   await sh("qemu-io -c 'write -P 7 1M 1M' three/*.qcow2");
   await run("set app --pool four");
