@@ -171,7 +171,7 @@ export class Readiness {
   #startedOrStopped(): GuestId[] {
     const before = this.#active;
     this.#active = this.#ports.activeGuests();
-    return [...before.symmetricDifference(this.#active)];
+    return [...without(before, this.#active), ...without(this.#active, before)];
   }
 
   #urgent(nowMs: number): GuestId[] {
