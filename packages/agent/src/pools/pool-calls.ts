@@ -31,19 +31,21 @@ export const poolCalls = {
   ],
 } as const;
 
-/** These calls erase or read a disk, or wait for that. */
-const slowCalls = [
-  "createReplica",
-  "extendReplica",
-  "restoreReplica",
-  "removeReplica",
-  "shrinkReplica",
-  "digestReplica",
-];
+const dayMs = 86_400_000;
+/** Zeroing 3 TiB at 30 MiB/s takes more than a day. A timer can wait for almost 25 days. */
+const erasureMs = 24 * dayMs;
+
+const timeoutsMs: Readonly<Record<string, number>> = {
+  createReplica: erasureMs,
+  extendReplica: erasureMs,
+  // These calls read a disk, or wait for other work on it.
+  restoreReplica: dayMs,
+  removeReplica: dayMs,
+  shrinkReplica: dayMs,
+  digestReplica: dayMs,
+  findRecord: 5_000,
+} satisfies Partial<Record<keyof typeof poolCalls, number>>;
 
 export const poolTimeoutsMs = Object.fromEntries(
-  Object.keys(poolCalls).map((call) => [
-    call,
-    slowCalls.includes(call) ? 86_400_000 : call === "findRecord" ? 5_000 : 50_000,
-  ]),
+  Object.keys(poolCalls).map((call) => [call, timeoutsMs[call] ?? 50_000]),
 );

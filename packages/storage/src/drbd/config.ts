@@ -34,16 +34,28 @@ let cached: { readonly config: DrbdConfig; readonly stamp: string; readonly unti
  * For the same reason, a failed reading keeps the last good one.
  */
 export function drbdConfig(): DrbdConfig {
-  const included = ["/etc/drbd.d", "/var/lib/linstor.d"].flatMap(
-    (directory) => attempt(() => readdirSync(directory))?.map((name) => `${directory}/${name}`) ?? [],
-  );
-  const stamp = ["/etc/drbd.conf", ...included].map((path) => attempt(() => statSync(path).ctimeMs)).join();
+  const stamp = configStamp();
   if (cached?.stamp !== stamp || performance.now() > cached.untilMs) {
     const read = dumpConfig();
     const config = typeof read === "string" && typeof cached?.config === "object" ? cached.config : read;
     cached = { config, stamp, untilMs: performance.now() + (typeof read === "string" ? retryMs : maxAgeMs) };
   }
   return cached.config;
+}
+
+let recentStamp: string | undefined;
+
+/** A look at each volume asks several times, so the result lasts until the event loop continues. */
+function configStamp(): string {
+  if (recentStamp !== undefined) return recentStamp;
+  const included = ["/etc/drbd.d", "/var/lib/linstor.d"].flatMap(
+    (directory) => attempt(() => readdirSync(directory))?.map((name) => `${directory}/${name}`) ?? [],
+  );
+  recentStamp = ["/etc/drbd.conf", ...included].map((path) => attempt(() => statSync(path).ctimeMs)).join();
+  process.nextTick(() => {
+    recentStamp = undefined;
+  });
+  return recentStamp;
 }
 
 function dumpConfig(): DrbdConfig {
