@@ -173,7 +173,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   pools: {
     description: "every command on pools of NFS, Ceph and DRBD, and new guests in a shared thin pool",
     files: ["test/storage/pools/*.test.ts"],
-    needs: ["libvirt", "ceph", "virtnbdbackup", "storage-lab", "systemd-host"],
+    needs: ["libvirt", "ceph", "virtnbdbackup", "storage-lab", "systemd-host", "latest-package"],
   },
   releases: {
     description:

@@ -35,25 +35,33 @@ export class Installation {
   }
 }
 
-/**
- * Starts libvirtd with Berth's hook and Debian's configuration, plus one capability filter. Without the filter, libvirt
- * queries QEMU for each of 400 CPU flags at every start, which takes 12 s in the lab.
- */
+/** Starts libvirtd with Berth's hook. */
 export async function startLibvirt(machine: Machine, berth: Installation): Promise<void> {
   const hook = join(machine.directory, "hook");
   if (!existsSync(hook)) {
     writeFileSync(hook, berth.deployed("libvirt-hook.sh"), { mode: 0o755 });
-    // Remove the test machine's own guests and networks, which the shared root file system exposes. Authentication is
-    // off because there is no polkit.
-    await machine.run(`
-      rm -rf /etc/libvirt /etc/berth
-      mkdir -p /etc/libvirt/hooks /var/log/libvirt /var/lib/libvirt/images
-      cp ${hook} /etc/libvirt/hooks/qemu
-      echo 'capability_filters = [ "cpu-unavailable-features" ]' >/etc/libvirt/qemu.conf
-      ln -sf ${berth.command} /usr/bin/berth
-      printf '%s\\n' 'auth_unix_rw = "none"' 'log_outputs = "3:file:${machine.directory}/libvirtd.log"' \\
-        'host_uuid = "be570000-0000-4000-8000-00000000000${hostNumbers[machine.name]}"' >/etc/libvirt/libvirtd.conf`);
+    await configureLibvirt(machine);
+    await machine.run(`cp ${hook} /etc/libvirt/hooks/qemu; ln -sf ${berth.command} /usr/bin/berth`);
   }
+  await runLibvirt(machine);
+}
+
+/**
+ * Writes Debian's configuration, plus one capability filter. Without the filter, libvirt queries QEMU for each of 400
+ * CPU flags at every start, which takes 12 s in the lab.
+ */
+export async function configureLibvirt(machine: Machine): Promise<void> {
+  // Remove the test machine's own guests and networks, which the shared root file system exposes. Authentication is
+  // off because there is no polkit.
+  await machine.run(`
+    rm -rf /etc/libvirt /etc/berth
+    mkdir -p /etc/libvirt/hooks /var/log/libvirt /var/lib/libvirt/images
+    echo 'capability_filters = [ "cpu-unavailable-features" ]' >/etc/libvirt/qemu.conf
+    printf '%s\\n' 'auth_unix_rw = "none"' 'log_outputs = "3:file:${machine.directory}/libvirtd.log"' \\
+      'host_uuid = "be570000-0000-4000-8000-00000000000${hostNumbers[machine.name]}"' >/etc/libvirt/libvirtd.conf`);
+}
+
+export async function runLibvirt(machine: Machine): Promise<void> {
   mkdirSync(libvirtCache, { recursive: true });
   await machine.run(`
     mkdir /var/cache/libvirt

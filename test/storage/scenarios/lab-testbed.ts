@@ -4,7 +4,7 @@ import { type Profile, profiles } from "@berth/claims";
 import type { Installation } from "../lab/hypervisor.ts";
 import { Lab } from "../lab/lab.ts";
 import { LabFleet, witness } from "../lab/lab-fleet.ts";
-import type { Machine } from "../lab/machine.ts";
+import type { Machine, MachineOptions } from "../lab/machine.ts";
 import { configOf, type Testbed, type TestbedOptions } from "./testbed.ts";
 import { guestDirectory, type Host, WritingGuest } from "./writing-guest.ts";
 
@@ -39,13 +39,13 @@ export async function readSectors(machine: Machine, path: string, ddOptions = ""
 
 export async function startLabTestbed(
   setUp: LabStorageSetUp,
-  { profile = profiles.lan, ...options }: TestbedOptions & { readonly profile?: Profile } = {},
+  { profile = profiles.lan, ...options }: TestbedOptions & MachineOptions & { readonly profile?: Profile } = {},
 ): Promise<Testbed> {
   await using stack = new AsyncDisposableStack();
   const lab = stack.use(await Lab.start());
   const fleet = stack.use(new LabFleet(lab));
   const guest = stack.use(new WritingGuest(join(lab.directory, "guest"), "qemu"));
-  const [h1, h2] = await Promise.all([lab.boot("h1"), lab.boot("h2"), fleet.create(profile)]);
+  const [h1, h2] = await Promise.all([lab.boot("h1", options), lab.boot("h2", options), fleet.create(profile)]);
   const machines = { h1, h2 };
   await Promise.all([fleet.startLibvirt(h1), fleet.startLibvirt(h2)]);
   const storage = await setUp(lab, [h1, h2], fleet.berth);

@@ -36,7 +36,11 @@ export async function until<T>(
 }
 
 /** Waits for the first write that is acknowledged after `sinceMs`, on `host` if given. */
-export function nextWrite(bed: Testbed, host?: Host, sinceMs = performance.now()): Promise<Acknowledgement> {
+export function nextWrite(
+  bed: Pick<Testbed, "guest">,
+  host?: Host,
+  sinceMs = performance.now(),
+): Promise<Acknowledgement> {
   const find = () => bed.guest.acknowledged.find((one) => one.atMs > sinceMs && one.host === (host ?? one.host));
   return until(`the guest writes on ${host ?? "some host"}`, find, { everyMs: 100 });
 }
@@ -79,7 +83,7 @@ async function pinnedRun(bed: Testbed, host: Host): Promise<string | undefined> 
 }
 
 /** Checks that no acknowledged write was lost, no write landed late, and no two copies wrote concurrently. */
-export async function checkData(bed: Testbed, owner: Host): Promise<void> {
+export async function checkData(bed: Pick<Testbed, "guest" | "readDisk">, owner: Host): Promise<void> {
   // Wait for three writes: the guest detects a foreign write during its next one, and records that with the one after.
   for (let count = 0; count < 3; count += 1) await nextWrite(bed, owner);
   const acknowledged = [...bed.guest.acknowledged];
