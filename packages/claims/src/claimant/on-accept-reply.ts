@@ -20,6 +20,7 @@ export function onAcceptReply(claimant: Claiming, reply: AcceptReply, now: Now):
     // Voters of older releases refuse any value that names a fenced owner. A stop must not wait for the next claim, so
     // it then counts once a majority has confirmed the ballot, and the next write stores it.
     const isRefused = result.fenced === true && proposal.intent.kind !== "stop";
+    if (isRefused) proposal.isRefused = true;
     if (result.rejectedBy !== undefined || isRefused) {
       onRejected(claimant, attempt, proposal, reply.voter, now);
       continue;

@@ -77,6 +77,8 @@ export interface Proposal {
     | undefined;
   /** For each voter that promised: the owner that it returned, and from when (boot time) it would fence that owner. */
   readonly owners: Map<VoterId, { readonly host: HostId; readonly inc: number; readonly fromMs: number }>;
+  /** A voter has refused the value itself, so a higher ballot would not help. */
+  isRefused?: true;
   /** The value to write, from phase `fencing` on. */
   value: RegisterValue | undefined;
   /**
@@ -130,4 +132,10 @@ export type Ended =
       readonly lacksRecord?: true;
     }
   /** A higher ballot exists, too few voters replied, or too little of the lease is left. */
-  | { readonly kind: "failed"; readonly retryAtMs: number; readonly reason: string };
+  | {
+      readonly kind: "failed";
+      readonly retryAtMs: number;
+      readonly reason: string;
+      /** A claim that a read has found at a minority and cannot complete, because the voters have fenced its owner. */
+      readonly found?: RegisterValue;
+    };

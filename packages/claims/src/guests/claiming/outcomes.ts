@@ -48,6 +48,8 @@ export function onOutcome(context: ControllerContext, g: GuestState, outcome: Ou
       // So does a host that failed to verify a claim. Otherwise each would trigger the other without a pause.
       delayProposal(g, isVerification(g, outcome) ? Math.max(g.nextTryMs, outcome.retryAtMs) : outcome.retryAtMs);
       if (outcome.intent === "refresh") refreshAt(g, outcome.retryAtMs);
+      // Without this claim, the guest would count as never claimed, and wait for its dead owner's report for ever.
+      if (outcome.found !== undefined && isVerification(g, outcome)) learn(context, g, outcome.found, now);
       // A failed claim does not show whether a silent owner is alive, so check again soon.
       if (outcome.intent === "claim") retrySilenceCheck(g);
       if (outcome.intent === "refresh") retryVerificationAt(g, outcome.retryAtMs);
