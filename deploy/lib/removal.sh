@@ -104,7 +104,7 @@ uninstall_all() {
       if is_ours "$path"; then remove "$path"; fi
     done
   done
-  for path in $command_path $man_page_path $needrestart_path; do
+  for path in $command_path $man_page_path $needrestart_path $udev_rules_path; do
     if is_ours "$path"; then remove "$path"; fi
   done
   remove_firewall_definitions

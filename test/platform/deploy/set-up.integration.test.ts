@@ -47,6 +47,7 @@ describe("deploy/set-up.sh", () => {
       "/etc/systemd/system/berth-dead-man.service",
       "/etc/systemd/system/berth-maintain.service",
       "/etc/systemd/system/berth-maintain.timer",
+      "/etc/udev/rules.d/59-berth.rules",
       "/etc/ufw/applications.d/berth",
       "/usr/lib/firewalld/services/berth-direct.xml",
       "/usr/lib/firewalld/services/berth-drbd.xml",
