@@ -10,7 +10,7 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import { managedGuestUuid } from "@berth/runtime/config/managed-place";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import { mapInSlices } from "@berth/runtime/process/time-slices";
-import { type DiskHost, diskHost, findInactiveVolumes, listedGroups, mayBeVolume } from "@berth/storage";
+import { classifyDisk, type DiskHost, diskHost, findInactiveVolumes, listedGroups, mayBeVolume } from "@berth/storage";
 import type { PolicyState } from "../core/current-policy.ts";
 import type { HostContext } from "../core/host-context.ts";
 import { type PolicyInForce, policyProblem } from "../core/policy-in-force.ts";
@@ -38,6 +38,7 @@ import { PolicyLoader } from "./policy-loader.ts";
 
 /** The batching delay grows on a slow host, so that submissions take at most 5% of the time. */
 const batchMs = { min: 100, max: 10_000 };
+const unknownDevicesMs = 10_000;
 
 const fleetCodes = new Set([
   "META_RULE_INVALID",
@@ -76,8 +77,14 @@ export class PolicyService implements Service {
   #problem = "";
   #loggedFindings: ReadonlySet<string> = new Set();
   #conflicts:
-    | { readonly promises: PolicyInForce["promises"]; readonly disks: string; readonly findings: readonly Diagnostic[] }
+    | {
+        readonly promises: PolicyInForce["promises"];
+        readonly disks?: string;
+        readonly findings: readonly Diagnostic[];
+      }
     | undefined;
+  /** The devices that the findings take for unknown storage, and when to look at them again. */
+  #unknown: { readonly devices: readonly GuestDisk[]; readonly dueMs: number } = { devices: [], dueMs: 0 };
   #needsRetry = false;
   #claimsPools = false;
   #batchMs = batchMs.min;
@@ -103,6 +110,20 @@ export class PolicyService implements Service {
 
   tick(): void {
     if (this.#loader.hasChanged()) void this.tryReload();
+    this.#reviewUnknownDevices();
+  }
+
+  /** No event announces a device that appears after the policy was loaded, as DRBD's do after a boot. */
+  #reviewUnknownDevices(): void {
+    const { devices, dueMs } = this.#unknown;
+    if (devices.length === 0 || this.#conflicts === undefined || performance.now() < dueMs) return;
+    this.#unknown = { devices, dueMs: performance.now() + unknownDevicesMs };
+    const host = diskHost(this.#pools.resolver);
+    const found = devices.filter((device) => classifyDisk(device, host).backend.name !== "unknown");
+    if (found.length === 0) return;
+    this.#index.forget(found);
+    this.#conflicts = { promises: this.#conflicts.promises, findings: this.#conflicts.findings };
+    this.submit();
   }
 
   stop(): void {
@@ -295,6 +316,7 @@ export class PolicyService implements Service {
         ...(checked?.conflicts ?? identityFindings(promises, host)),
         ...storageFindings(promises, { ...agent, ...(home.hypervisor && { self: home.self }) }, true, host),
       ];
+      this.#unknown = { devices: index.unknownDevices(), dueMs: 0 };
       this.#conflicts = { promises, disks, findings: findings.map((finding) => ({ ...finding, severity: "warning" })) };
     }
     return this.#conflicts.findings;

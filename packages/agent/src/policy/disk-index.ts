@@ -6,6 +6,7 @@ import { type ClassifiedDisk, classifyDisk, type DiskHost, mayBeVolume } from "@
 const missingRetryMs = 30_000;
 
 interface Entry extends Pick<DiskHost, "resolveVolume" | "volumeGroups"> {
+  readonly source: GuestDisk;
   readonly disk: ClassifiedDisk;
   /** On the `performance.now()` clock. */
   readonly expiresMs: number;
@@ -43,8 +44,15 @@ export class DiskIndex {
     const disk = classifyDisk(source, host);
     // Add jitter so that the retries do not coincide.
     const expiresMs = disk.identity ? Number.POSITIVE_INFINITY : nowMs + missingRetryMs * (1 + Math.random());
-    this.#entries.set(key, { disk, expiresMs, resolveVolume, volumeGroups });
+    this.#entries.set(key, { source, disk, expiresMs, resolveVolume, volumeGroups });
     return disk;
+  }
+
+  /** The devices that were missing or of an unknown kind, as a DRBD device is until it has come up. */
+  unknownDevices(): readonly GuestDisk[] {
+    return [...this.#entries.values()].flatMap(({ source, disk }) =>
+      disk.backend.name === "unknown" && mayBeVolume(source) ? source : [],
+    );
   }
 
   forget(sources: readonly GuestDisk[]): void {
