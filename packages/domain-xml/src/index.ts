@@ -5,6 +5,7 @@ export * from "./comparison-cache.ts";
 export * from "./definition-edit.ts";
 export * from "./definition-facts.ts";
 export * from "./definition-normalization.ts";
+export * from "./disk-driver.ts";
 export * from "./disk-error-policy.ts";
 export * from "./disk-images.ts";
 export * from "./domain-builder.ts";

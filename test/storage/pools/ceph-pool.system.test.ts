@@ -33,6 +33,14 @@ poolContract(
     const name = "berth-lost-vda-0123abcd";
     const deletion = `pool delete-volume main ${name} --yes`;
 
+    it("is refused with a key that may only read, and the check leaves nothing behind", async () => {
+      const caps = "mon 'profile rbd' osd 'profile rbd-read-only pool=rbd'";
+      await ceph.cluster.run(`ceph auth get-or-create client.reader ${caps} >reader.key`);
+      const source = `rbd:rbd --monitors ${ceph.server.address} --key-file ${ceph.directory}/reader.key`;
+      expect(await berth(`pool add second ${source} 2>&1 || true`)).toContain("client.reader may not write to rbd");
+      expect(await ceph.cluster.run("rados --pool rbd ls; rbd ls")).not.toContain("probe");
+    });
+
     it("marks its images, and keeps those of other fleets and those that are open", async () => {
       expect(await rbd(`image-meta get ${await rbd("ls | grep moved")} berth.owner`)).toMatch(/"fleet":"\w{32}"/);
       await rbd(`create --size 1M ${name}`);

@@ -6,7 +6,12 @@ import type { HostId } from "@berth/claims";
 import { readDisk, volumeNameIn } from "@berth/domain-xml";
 import { defineCephSecret, readQemuUser } from "@berth/drivers/libvirt/pool-access";
 import { FillingVolumes } from "@berth/records/jobs/storage/filling-volumes";
-import { type VolumeOwner, volumeOwner } from "@berth/records/jobs/storage/volume-removal";
+import {
+  isAdoptable,
+  type OwnerPorts,
+  type VolumeOwner,
+  volumeOwner,
+} from "@berth/records/jobs/storage/volume-removal";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { uriOf } from "@berth/runtime/config/berth-config";
 import { type DeclaredPool, type FleetSetting, fleetValues } from "@berth/runtime/config/fleet-settings";
@@ -158,6 +163,11 @@ export class PoolService implements Service {
 
   /** The returned function reads the fleet's history at most once. */
   ownerReader(volumes: Volumes): (name: string, known?: readonly VolumeMark[]) => Promise<VolumeOwner> {
+    const portsOf = this.#ownerPorts(volumes);
+    return (name, known) => promiseOf(volumeOwner(portsOf(name, known), this.fleetMark));
+  }
+
+  #ownerPorts(volumes: Volumes): (name: string, known?: readonly VolumeMark[]) => OwnerPorts {
     const { home, records } = this.#deps;
     let history: ReturnType<typeof readVolumeHistory> | undefined;
     return (name, known) => {
@@ -166,8 +176,7 @@ export class PoolService implements Service {
         return (await history)(readDisk(volumes.disk(name))?.place ?? name);
       };
       const fleets = async () => (known ?? (await volumes.marks(name))).map(({ fleet }) => fleet);
-      const ports = { marks: () => taskOf(fleets), isInHistory: () => taskOf(isInHistory) };
-      return promiseOf(volumeOwner(ports, this.fleetMark));
+      return { marks: () => taskOf(fleets), isInHistory: () => taskOf(isInHistory) };
     };
   }
 
@@ -195,9 +204,9 @@ export class PoolService implements Service {
   async adopt(name: string): Promise<void> {
     const volumes = this.volumes(await this.named(name));
     if (volumes.adopt === undefined) return;
-    const ownerOf = this.ownerReader(volumes);
+    const portsOf = this.#ownerPorts(volumes);
     for (const volume of (await volumes.list()).filter((each) => volumeNameIn(each) === each))
-      if ((await volumes.marks(volume)).length === 0 && (await ownerOf(volume, [])) === "this-fleet")
+      if (await promiseOf(isAdoptable(portsOf(volume))))
         await volumes.adopt(volume, { fleet: this.fleetMark, pool: name });
   }
 
@@ -290,11 +299,8 @@ export class PoolService implements Service {
     await runTool(["qemu-img", "create", "-f", "rbd", "-o", "help"]).catch(() => {
       throw new AgentError("REFUSED", "QEMU cannot use Ceph: install qemu-utils and qemu-block-extra");
     });
-    await new CephVolumes(
-      pool,
-      { ...storageHost, secret: async () => Buffer.from(key ?? "", "base64") },
-      agent.runDir,
-    ).list();
+    const secret = async () => Buffer.from(key ?? "", "base64");
+    await new CephVolumes(pool, { ...storageHost, secret }, agent.runDir).requireWritable();
     return {};
   }
 

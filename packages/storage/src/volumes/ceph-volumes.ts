@@ -2,7 +2,8 @@ import { hash, randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { newElement } from "@berth/domain-xml";
+import { newDriver, newElement } from "@berth/domain-xml";
+import { AgentError } from "@berth/runtime/agent-error";
 import type { PoolOf } from "@berth/runtime/config/pool";
 import type { StorageHost } from "../backend.ts";
 import { runCephTool } from "../ceph/ceph-tool.ts";
@@ -45,10 +46,8 @@ export class CephVolumes implements Volumes {
   }
 
   async space(): Promise<Space | undefined> {
-    // Unlike rbd, this program insists on a configuration file.
-    const conf = this.#pool.configFile !== undefined || existsSync("/etc/ceph/ceph.conf") ? [] : ["--conf=/dev/null"];
     const report: { pools: { name: string; stats: Record<string, number> }[] } = JSON.parse(
-      await this.#run(["ceph", ...conf, "df", "--format=json"]),
+      await this.#run(["ceph", ...this.#emptyConf(), "df", "--format=json"]),
     );
     const { stored = 0, max_avail: freeBytes = 0 } =
       report.pools.find(({ name }) => name === this.#pool.pool.split("/")[0])?.stats ?? {};
@@ -60,10 +59,30 @@ export class CephVolumes implements Volumes {
     return JSON.parse(await this.#run(["rbd", "ls", "--format=json", this.#pool.pool]));
   }
 
+  /** Ceph checks the right to write before it looks for an object, so removing one that does not exist tests it. */
+  async requireWritable(): Promise<void> {
+    await this.list();
+    const [pool = "", namespace] = this.#pool.pool.split("/");
+    const place = [`--pool=${pool}`, ...(namespace === undefined ? [] : [`--namespace=${namespace}`])];
+    await this.#run(["rados", ...this.#emptyConf(), ...place, "rm", `berth-probe-${randomUUID()}`]).catch(
+      (error: unknown) => {
+        if (!(error instanceof ToolError)) throw error;
+        if (/\(2\) No such file/.test(error.output) && error.output.includes("error removing")) return;
+        if (!/\((?:1|13)\) /.test(error.output)) throw error;
+        const client = `client.${this.#pool.auth?.user ?? "admin"}`;
+        const scope = `pool=${pool}${namespace === undefined ? "" : ` namespace=${namespace}`}`;
+        throw new AgentError(
+          "REFUSED",
+          `${client} may not write to ${this.#pool.pool}; allow it, as in \`ceph auth caps ${client} mon 'profile rbd' osd 'profile rbd ${scope}'\``,
+        );
+      },
+    );
+  }
+
   disk(name: string) {
     const { auth, configFile } = this.#pool;
     return newElement("disk", { type: "network", device: "disk" }, [
-      newElement("driver", { name: "qemu", type: "raw", cache: "none", discard: "unmap" }),
+      newDriver("raw", { cache: "none" }),
       newElement("source", { protocol: "rbd", name: this.#image(name) }, [
         ...this.#servers().map(({ host, port }) => newElement("host", { name: host, port })),
         configFile === undefined ? undefined : newElement("config", { file: configFile }),
@@ -133,6 +152,11 @@ export class CephVolumes implements Volumes {
 
   async #writeMark(name: string, mark: VolumeMark): Promise<void> {
     await this.#run(["rbd", "image-meta", "set", this.#image(name), markKey, markText(mark)]);
+  }
+
+  /** Unlike rbd, Ceph's other programs insist on a configuration file. */
+  #emptyConf(): readonly string[] {
+    return this.#pool.configFile !== undefined || existsSync("/etc/ceph/ceph.conf") ? [] : ["--conf=/dev/null"];
   }
 
   #image(name: string): string {

@@ -18,6 +18,11 @@ export function* volumeOwner(ports: OwnerPorts, fleet: string): Task<VolumeOwner
   return marks.length > 0 || (yield* ports.isInHistory()) ? "this-fleet" : "unknown";
 }
 
+/** Whether this fleet marks a volume of release 0.4.0 as its own. A name proves nothing, and a mark is never replaced. */
+export function* isAdoptable(ports: OwnerPorts): Task<boolean> {
+  return (yield* ports.marks()).length === 0 && (yield* ports.isInHistory());
+}
+
 /** Says why `pool delete-volume` keeps a volume of this owner. */
 export function ownerObstacle(owner: VolumeOwner, acceptsUnknown: boolean): string | undefined {
   if (owner === "other-fleet")

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ownerObstacle, removeOrRefusal, volumeOwner } from "../../../src/jobs/storage/volume-removal.ts";
+import { isAdoptable, ownerObstacle, removeOrRefusal, volumeOwner } from "../../../src/jobs/storage/volume-removal.ts";
 import { call, type Task } from "../../../src/task.ts";
 import { FileModel } from "./file-model.ts";
 
@@ -20,6 +20,15 @@ test.each([
   expect(complete(volumeOwner({ marks: returns(marks), isInHistory: returns(isInHistory) }, "ours"))).toBe(owner);
 });
 
+test.each([
+  [[], true, true],
+  [[], false, false],
+  [["ours"], true, false],
+  [["theirs"], true, false],
+])("a volume with the marks %j and a history (%s) is adopted: %s", (marks, isInHistory, isAdopted) => {
+  expect(complete(isAdoptable({ marks: returns(marks), isInHistory: returns(isInHistory) }))).toBe(isAdopted);
+});
+
 test("the operator can vouch only for a volume whose owner is unknown", () => {
   expect(ownerObstacle("this-fleet", false)).toBeUndefined();
   expect(ownerObstacle("unknown", false)).toContain("--unknown-owner");
@@ -29,7 +38,7 @@ test("the operator can vouch only for a volume whose owner is unknown", () => {
 
 test("a failed removal is a refusal only if the storage shows that the data is intact", () => {
   const outcome = (isIntact: () => Task<boolean>) => complete(removeOrRefusal({ remove: fails("busy"), isIntact }));
-  expect(outcome(returns(true))).toContain("busy");
+  expect(outcome(returns(true))).toBe("the storage has refused the deletion (busy)");
   expect(() => outcome(returns(false))).toThrow("busy");
   expect(() => outcome(fails("no response"))).toThrow("no response");
 });
