@@ -12,6 +12,13 @@ export const defaultTargets = [
   "packages/claims/src/**/stop*.ts",
 ];
 
+/** The safety rules of volumes, which the simulator does not run. Each of their mutants must be caught. */
+export const ruleTargets = [
+  "packages/records/src/replicas/volume-upkeep.ts",
+  "packages/records/src/jobs/storage/{replica-repair,volume-removal}.ts",
+  "packages/records/src/start/outdated-copy.ts",
+];
+
 /** @param targets files, directories or globs, relative to `root` */
 export function readTargets(root: string, targets: readonly string[]): SourceFile[] {
   const isTarget = (path: string) => targets.some((each) => matchesGlob(path, each) || path.startsWith(`${each}/`));
@@ -21,9 +28,14 @@ export function readTargets(root: string, targets: readonly string[]): SourceFil
 }
 
 /** Draws up to `count` distinct mutants, each with the same probability, and returns them in source order. */
-export function drawMutants(files: readonly SourceFile[], seed: number, count: number): Mutant[] {
+export function drawMutants(
+  files: readonly SourceFile[],
+  seed: number,
+  count: number,
+  dropsOperands = false,
+): Mutant[] {
   const random = Prng.stream(seed, "mutation");
-  const left = findMutants(files);
+  const left = findMutants(files, dropsOperands);
   const drawn: Mutant[] = [];
   while (drawn.length < count && left.length > 0) {
     const taken = left.splice(random.below(left.length), 1);

@@ -9,7 +9,7 @@ import { parseArgs } from "node:util";
 import { scenarioNames } from "../../../packages/sim/src/scenario/directories.ts";
 import { exitOnHelp } from "../script-help.ts";
 import { listFiles } from "../tidy/source-file.ts";
-import { defaultTargets, drawMutants, readTargets } from "./draw.ts";
+import { defaultTargets, drawMutants, readTargets, ruleTargets } from "./draw.ts";
 import { Judge, type Verdict } from "./judge.ts";
 import { instrument, type Mutant } from "./mutants.ts";
 
@@ -18,23 +18,31 @@ const usage = `usage: npm run mutation -- [options] [FILE|DIRECTORY|GLOB...]
   --seed N     the seed of the draw; default: a random one, which is printed
   --count N    the number of mutants; default: 100
   --seeds N    the number of simulator seeds, of which each mutant gets those that reach it; default: 200
+  --rules      judge every mutant of the volumes' safety rules, or of FILE, by each file's own test; none may survive
   --unit-only  run no scenarios and no seeds
   --jobs N     the number of mutants that are judged at a time; default: one per core`;
 
 exitOnHelp(usage);
 
-const requiredPercent = 90;
 const seedOptions = ["--data", "--replicas", "--commands", "--mixed", "--mixed --data"];
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
 const { values, positionals } = readArguments();
+const { rules = false } = values;
+const isUnitOnly = rules || values["unit-only"] === true;
+const requiredPercent = rules ? 100 : 90;
 const seed = toNumber("seed", values.seed, randomInt(1_000_000_000));
 const jobs = Math.max(1, toNumber("jobs", values.jobs, availableParallelism()));
 const seeds = toNumber("seeds", values.seeds, 200);
 const targets = positionals.map((path) => relative(root, path));
 for (const target of targets) if (readTargets(root, [target]).length === 0) refuse(`${target} matches no source file`);
-const files = readTargets(root, targets.length > 0 ? targets : defaultTargets);
-const mutants = drawMutants(files, seed, toNumber("count", values.count, 100));
+const files = readTargets(root, targets.length > 0 ? targets : rules ? ruleTargets : defaultTargets);
+const mutants = drawMutants(
+  files,
+  seed,
+  toNumber("count", values.count, rules ? Number.POSITIVE_INFINITY : 100),
+  rules,
+);
 if (mutants.length === 0) refuse("there is nothing to mutate");
 console.log(`${mutants.length} mutants from ${files.length} files, drawn with --seed ${seed}`);
 
@@ -73,7 +81,7 @@ async function judgeAll(): Promise<void> {
 async function judge({ id }: Mutant): Promise<{ isCaught: boolean; how: string }> {
   const catches = (verdict: Verdict) => verdict === "caught" || verdict === "timed out";
   const first = await unit.judge(id);
-  if (catches(first) || values["unit-only"] === true) return { isCaught: catches(first), how: `unit tests: ${first}` };
+  if (catches(first) || isUnitOnly) return { isCaught: catches(first), how: `unit tests: ${first}` };
   const second = await simulator.judge(id);
   return { isCaught: catches(second), how: `unit tests: ${first}; simulator: ${second}` };
 }
@@ -85,11 +93,14 @@ function unitTests(): string[] {
     : ["records"];
   return packages
     .flatMap((name) => listFiles(root, join(root, "packages", name, "test")))
-    .filter((path) => /(?<!\.integration|\.system)\.test\.ts$/.test(path));
+    .filter((path) => /(?<!\.integration|\.system)\.test\.ts$/.test(path))
+    .filter(
+      (path) => !rules || files.some((file) => path === file.path.replace(/\/src\/(.*)\.ts$/, "/test/$1.test.ts")),
+    );
 }
 
 function simulations(): string[] {
-  if (values["unit-only"] === true) return [];
+  if (isUnitOnly) return [];
   return [
     ...scenarioNames().map((name) => `--scenario ${name}`),
     ...Array.from({ length: seeds }, (_, index) => `--seed ${index + 1} ${seedOptions[index % seedOptions.length]}`),
@@ -105,11 +116,11 @@ async function inParallel<T>(items: readonly T[], work: (item: T) => Promise<voi
 }
 
 function readArguments() {
-  const text = { type: "string" } as const;
+  const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
   try {
     return parseArgs({
       allowPositionals: true,
-      options: { seed: text, count: text, seeds: text, jobs: text, "unit-only": { type: "boolean" } },
+      options: { seed: text, count: text, seeds: text, jobs: text, "unit-only": flag, rules: flag },
     });
   } catch (error) {
     return refuse((error as Error).message);

@@ -42,6 +42,17 @@ it("makes each mutant, and only that one, do what it says", () => {
   ]);
 });
 
+it("ignores each operand of a compound condition in turn, if asked to", () => {
+  const rule = sourceFile("rule.js", "function rule(a, b, c) { return (a && b) || c; }");
+  const all = findMutants([rule], true);
+  const results = all.map(({ id, change }) => {
+    const body = `${instrument(rule, all)}; return [rule(0, 1, 0), rule(1, 0, 0), rule(1, 1, 0), rule(0, 0, 1)];`;
+    return `${change}: ${new Function("mutation", body)(new Switchboard(id)).map(Number).join("")}`;
+  });
+  expect(results).toEqual(["ignore `a && b`: 0001", "ignore `a`: 1011", "ignore `b`: 0111", "ignore `c`: 0010"]);
+  expect(findMutants([rule])).toEqual([]);
+});
+
 it("counts a boundary as reached only if the operands are equal", () => {
   const reached = (n: number) => {
     const switchboard = new Switchboard(undefined);

@@ -22,11 +22,13 @@ const branches = /^(IfStatement|ConditionalExpression|WhileStatement|DoWhileStat
 const removable = /^(Expression|Break|Continue|Throw|Return)Statement$/;
 const boundaries: Readonly<Record<string, string>> = { "<": "<=", "<=": "<", ">": ">=", ">=": ">" };
 
-export function findMutants(files: readonly SourceFile[]): Mutant[] {
+/** @param dropsOperands whether each operand of `&&` and `||` gets a mutant that ignores it */
+export function findMutants(files: readonly SourceFile[], dropsOperands = false): Mutant[] {
   const mutants: Mutant[] = [];
   for (const { path, text, ast } of files) {
     walk(ast, (node, ancestors) => {
-      for (const operator of [negation, removal, boundary]) {
+      // An omission comes first, because it must enclose the call that replaces a comparison.
+      for (const operator of [...(dropsOperands ? [omission] : []), negation, removal, boundary]) {
         const id = mutants.length;
         const site = operator({ node, ancestors, text, id });
         if (site !== undefined) mutants.push({ id, path, line: lineOf(text, site.start), ...site });
@@ -73,6 +75,14 @@ function boundary({ node, text, id }: Place): Site | undefined {
     operator: { start: at, end: at + from.length },
     change: `use ${boundaries[from]} in ${quote(text, node)}`,
   };
+}
+
+function omission({ node, ancestors, text, id }: Place): Site | undefined {
+  const parent = ancestors.at(-1);
+  if (parent?.type !== "LogicalExpression" || parent.operator === "??" || node.operator === parent.operator)
+    return undefined;
+  const before = parent.operator === "&&" ? `(mutation.isOn(${id}) || (` : `(!mutation.isOn(${id}) && (`;
+  return { start: node.start, end: node.end, before, after: "))", change: `ignore ${quote(text, node)}` };
 }
 
 function quote(text: string, { start, end }: SyntaxNode): string {

@@ -24,6 +24,8 @@ test.each<[string, Partial<LocalVolume>, string | undefined]>([
   ["was left primary, and is open", { ...left, isOpen: () => true }, undefined],
   ["is primary for a job that attaches it", { ...left, isInJob: true }, undefined],
   ["was promoted by an operator", { ...left, isLeftPrimary: false }, undefined],
+  ["was demoted already", { isLeftPrimary: true }, undefined],
+  ["is down, and has a dead disk", { state: undefined, hasDeadDisk: true }, "unmap"],
   ["has given up its connection", alone, "connect"],
   ["has no address to connect from", { ...alone, hasLinkAddress: false }, undefined],
   ["may have to discard its data when it connects", { ...alone, isRejoined: true }, undefined],

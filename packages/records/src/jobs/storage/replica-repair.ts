@@ -29,8 +29,8 @@ export interface VolumeEvidence {
 export type Standing = "current" | "stale" | "unverified" | "unrecorded";
 
 export function standingOf(member: HostId, { record, isLatest, config }: VolumeEvidence): Standing {
-  const [pair, self] = [record?.pair, versionHost(member)];
-  if (record === undefined || pair === undefined) return isLatest ? "unrecorded" : "unverified";
+  if (record?.pair === undefined) return isLatest ? "unrecorded" : "unverified";
+  const [pair, self] = [record.pair, versionHost(member)];
   if (versionHost(pair.stale ?? "") === self || versionHost(pair.only ?? self) !== self) return "stale";
   const replicas = new Replicas({
     self: member,

@@ -59,3 +59,18 @@ test.each([{ disk: "Outdated" }, { disk: "Inconsistent" }, { hasData: false }])(
 test("two attached replicas need no repair", () => {
   expect(replicaToRestore([source, { ...source, host: "h2", disk: "Inconsistent" }], evidence({}))).toBeUndefined();
 });
+
+test("a refusal for want of a source shows the state of each replica", () => {
+  expect(() => replicaToRestore([{ ...source, disk: "Outdated" }, blank], evidence({}))).toThrow(
+    "(h1: Outdated, h2: missing)",
+  );
+});
+
+test("a record that says nothing about the replicas proves nothing", () => {
+  const known = { ...evidence(undefined), record: { guest: "db", epoch: 3, serial: 7, host: "h1" } };
+  expect(() => replicaToRestore([source, detached], known)).toThrow("add --from h1");
+});
+
+test("a replica whose other host is gone has no source", () => {
+  expect(() => replicaToRestore([blank], evidence({}))).toThrow("no replica is complete");
+});
