@@ -52,6 +52,13 @@ export const commands: readonly Command[] = [
     disks: ["raw"],
     achieves: { vda: "1M: 1", "live images": "pool/berth-$G-vda-moved.qcow2", "file $G-0.raw": "1M: 1" },
   },
+  {
+    name: "pool-move-stopped",
+    line: "set $G --pool p",
+    disks: ["raw"],
+    isStopped: true,
+    achieves: { vda: "1M: 1", "live images": "pool/berth-$G-vda-moved.qcow2", "file $G-0.raw": "1M: 1" },
+  },
   { name: "pool-new", line: `${newGuest} --pool p`, disks: [], achieves: { power: "running" } },
   { name: "pool-attach", line: "attach $G --disk 2M --pool p", disks: ["qcow2"], achieves: { vdb: "2M:" } },
   {

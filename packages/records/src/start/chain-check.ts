@@ -1,4 +1,4 @@
-/** Keeps a guest from starting on an image that has a newer overlay. */
+/** Keeps a guest from starting on an image that has a newer overlay, or on an outdated copy. */
 
 import { type GuestId, versionHost } from "@berth/claims";
 import type { WrittenDisk } from "@berth/domain-xml";
@@ -8,6 +8,7 @@ import type { StateRecord, StoredRecord } from "../state-record.ts";
 import { all, type Task } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { belowOverlay } from "./data-check.ts";
+import { outdatedCopy } from "./outdated-copy.ts";
 
 export type KnownPaths = Pick<ReadonlySet<string>, "has">;
 
@@ -44,6 +45,8 @@ export function* checkChain(
   xml: string,
   passed?: string,
 ): Task<{ readonly obstacle: string | undefined; readonly overlays?: readonly Overlay[] }> {
+  const outdated = record && outdatedCopy(record, xml);
+  if (outdated !== undefined) return { obstacle: outdated };
   const starting = disksOf(xml);
   const reverted = record === undefined ? [] : revertedDisks(ports, record, starting);
   const below =

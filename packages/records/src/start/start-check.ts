@@ -19,6 +19,7 @@ import { dataFault, dataObstacle, type StartFacts } from "./data-check.ts";
 import { type DiskMoves, diskMoves } from "./disk-moves.ts";
 import { type LeftoverPorts, type Leftovers, leftoversOf } from "./leftovers.ts";
 import { type MetadataPorts, metadataObstacle } from "./metadata-check.ts";
+import { outdatedCopy } from "./outdated-copy.ts";
 import { type ReceivedDisks, withFlatCopies, withReceivedDisks } from "./received-disks.ts";
 import { awaitHome, awaitRecords, type WaitPorts } from "./record-waits.ts";
 
@@ -223,9 +224,12 @@ export class StartCheck {
         return fault === undefined ? [] : [[guest, { ...fault, isUnknown }]];
       }),
     );
-    for (const { guest } of records) {
+    for (const record of records) {
+      const { guest } = record;
       const share = yield* this.shareObstacle(guest);
       if (share !== undefined && !(share.isUnknown && obstacles.has(guest))) obstacles.set(guest, share);
+      const why = outdatedCopy(record, record.xml);
+      if (why !== undefined) obstacles.set(guest, { why, isUnknown: false });
     }
     const unrecorded = guests.filter((each) => this.waiver(each) === undefined && this.recordOf(each) === undefined);
     for (const [guest, why] of yield* this.#stateElsewhere(unrecorded)) obstacles.set(guest, { why, isUnknown: false });

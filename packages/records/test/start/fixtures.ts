@@ -1,3 +1,4 @@
+import { leftDisksElement, leftDisksNote, writeInline } from "@berth/domain-xml";
 import type { RecordedDisk, RecordedFirmware, StoredRecord } from "../../src/state-record.ts";
 
 export const uuid = "6ba7b810-9dad-41d1-80b4-00c04fd430c8";
@@ -17,6 +18,15 @@ export function disk(place: string, change: Partial<RecordedDisk> = {}): Recorde
     ids: ["a"],
     ...change,
   };
+}
+
+/** A definition on the disk `place`, whose note says that a move has left `left`. */
+export function movedDefinition(place: string, left: string, copy?: { place: string; epoch: number }): string {
+  const note = writeInline(leftDisksElement([{ target: "vda", source: left, copy }]))
+    .replaceAll(/(?<=<\/?)(?=disk)/g, `${leftDisksNote.prefix}:`)
+    .replace(">", ` xmlns:${leftDisksNote.prefix}='${leftDisksNote.namespace}'>`);
+  const devices = `<disk type='file'><source file='${place}'/><target dev='vda'/></disk>`;
+  return `<domain><name>db1</name><metadata>${note}</metadata><devices>${devices}</devices></domain>`;
 }
 
 export function tpm(change: Partial<RecordedFirmware> = {}): RecordedFirmware {

@@ -54,14 +54,18 @@ export interface StoppedMovePorts extends Pick<MovePorts, "record" | "removeNewV
   copy(): Task;
   /** Fails if the guest was started, or may be about to start. */
   requireOff(): Task;
-  /** Changes the definition of the guest's next start. */
+  /** Changes the definition of the guest's next start. The new volume is unconfirmed (`outdated-copy.ts`). */
   define(disk: "old" | "new"): Task;
+  /** Lets the guest start on its defined disk, whatever runs are recorded later. */
+  confirm(): Task;
   /** Stores that the new volume was defined before any start. */
   saveSwitch(): Task;
   /** Fails unless this host has the guest's current definition. `now` is undefined while the guest is off. */
   usesNewVolume(): Task<{ readonly now: boolean | undefined; readonly next: boolean }>;
   /** Whether the guest has run since the copy began. */
   hasRun(): boolean;
+  /** Whether the guest's record shows a run on the new volume. */
+  hasRunOnNewVolume(): boolean;
 }
 
 /** Nothing keeps the guest from starting, so the move counts only if it was still off after the switch. */
@@ -71,18 +75,23 @@ export function* moveStoppedDisk(ports: StoppedMovePorts): Task {
   yield* ports.define("new");
   yield* ports.requireOff();
   yield* ports.saveSwitch();
+  yield* ports.confirm();
   yield* ports.record();
 }
 
-/** `unknown`: the guest has run on one of the two disks, and nothing shows on which. */
+/**
+ * `unknown`: the guest has run, and probably on the old disk. A short manual run on the new one may be unrecorded, so
+ * both are kept. The new volume stays unconfirmed, which keeps the guest off.
+ */
 export function* recoverStoppedMove(
   ports: Omit<StoppedMovePorts, "copy">,
   hasSwitched: boolean,
 ): Task<"done" | "undone" | "unknown"> {
   const { now, next } = yield* ports.usesNewVolume();
-  if (now === undefined && next && !hasSwitched && ports.hasRun()) return "unknown";
+  if (now === undefined && next && !hasSwitched && ports.hasRun() && !ports.hasRunOnNewVolume()) return "unknown";
   // The guest has started on the old disk, so the copy lacks its writes.
   if (now === false && next) yield* ports.define("old");
+  yield* ports.confirm();
   yield* ports.record();
   if (now ?? next) return "done";
   yield* ports.removeNewVolume();
