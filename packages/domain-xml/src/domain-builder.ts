@@ -5,6 +5,7 @@
 
 import type { CloudLogin, EnvironmentInterface, GuestType } from "@berth/model";
 import { seedDisk, setupElement, staticAddressesElement, userDataElement } from "./cloud-seed.ts";
+import { type NewCache, newDriver } from "./disk-driver.ts";
 import { readDisk } from "./guest-disks.ts";
 import type { GuestKind, HostCapabilities } from "./host-capabilities.ts";
 import { guestMac, guestUuid } from "./uuid.ts";
@@ -21,6 +22,7 @@ export interface BuildRequest {
   readonly memoryKib?: number;
   /** Absolute path of the qcow2 disk. @default none: the guest boots from its network */
   readonly diskPath?: string;
+  readonly diskCache?: NewCache;
   /** Absolute path of a cloud-init seed image for the guest's first boot. @default none */
   readonly seedPath?: string;
   /** Gives the guest a display, and a cloud-init seed that its host builds in place of `seedPath`. @default none */
@@ -224,7 +226,7 @@ function devices(request: BuildRequest, type: string, kind: GuestKind): (XmlElem
   const emulator = kind.domains.find((domain) => domain.type === type)?.emulator;
   return [
     emulator === undefined || !isFull ? undefined : newElement("emulator", {}, [emulator]),
-    request.diskPath === undefined ? undefined : diskElement(request.diskPath, type),
+    request.diskPath === undefined ? undefined : diskElement(request.diskPath, type, request.diskCache),
     ...(isFull ? cloudDevices(request, kind) : []),
     request.network === undefined ? undefined : interfaceElement(request, request.network, type),
     ...(request.devices ?? []),
@@ -242,15 +244,10 @@ function devices(request: BuildRequest, type: string, kind: GuestKind): (XmlElem
   ];
 }
 
-function diskElement(path: string, type: string): XmlElement {
+function diskElement(path: string, type: string, cache: NewCache): XmlElement {
   const target = type === "xen" ? { dev: "xvda", bus: "xen" } : { dev: "vda", bus: "virtio" };
   return newElement("disk", { type: "file", device: "disk" }, [
-    // With `unmap`, blocks that the guest discards are freed on the host.
-    newElement("driver", {
-      name: "qemu",
-      type: "qcow2",
-      discard: type === "xen" || type === "test" ? undefined : "unmap",
-    }),
+    newDriver("qcow2", { cache, discards: type !== "xen" && type !== "test" }),
     newElement("source", { file: path }),
     newElement("target", target),
   ]);

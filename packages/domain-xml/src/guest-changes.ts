@@ -1,6 +1,7 @@
 /** The elements with which commands and policy change a guest's size and devices. */
 import { editDefinition } from "./definition-edit.ts";
 import { domainSize } from "./definition-facts.ts";
+import { newDriver } from "./disk-driver.ts";
 import { sizeOfAttributeKib } from "./value-forms.ts";
 import {
   attributeOf,
@@ -68,7 +69,7 @@ function vcpuElement(cpus: number, maximum: number): XmlElement {
 /** @param serial appears in the guest as /dev/disk/by-id/virtio-SERIAL, cut to 20 characters */
 export function diskDevice(target: string, file: string, format: string, serial?: string): XmlElement {
   return newElement("disk", { type: "file", device: "disk" }, [
-    newElement("driver", { name: "qemu", type: format, discard: "unmap" }),
+    newDriver(format),
     newElement("source", { file }),
     newElement("target", { dev: target, bus: "virtio" }),
     serial === undefined ? undefined : newElement("serial", {}, [serial]),

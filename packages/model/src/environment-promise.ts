@@ -108,6 +108,8 @@ export interface GuestPromise extends EnvironmentPromiseBase {
   readonly devices?: readonly string[];
   /** From the tag `libvirt_firmware`. It applies only when the guest is built. */
   readonly firmware?: "efi";
+  /** From the tag `berth_disk_cache`. It applies only when the guest is built. */
+  readonly diskCache?: "none";
   /** Names an invalid tag that keeps the guest from being built. An existing guest still runs and fails over. */
   readonly buildProblem?: string;
 }

@@ -246,7 +246,7 @@ function builtGuest(intent: GuestIntent, context: GuestContext): Preparation {
     type: promise.type,
     ...(resources.cpus === undefined ? {} : { cpus: resources.cpus }),
     ...(resources.memoryKib === undefined ? {} : { memoryKib: resources.memoryKib }),
-    ...(diskPath === undefined ? {} : { diskPath }),
+    ...(diskPath === undefined ? {} : { diskPath, diskCache: promise.diskCache }),
     ...(context.xml.existingVolumes.has(seedPath(promise, context.settings))
       ? { seedPath: seedPath(promise, context.settings) }
       : {}),

@@ -34,6 +34,7 @@ export type { NotHandledPromises } from "./evaluate/not-handled.ts";
 export * from "./evaluate/policy-world.ts";
 export { type FormatResult, formatPolicy } from "./format/format-policy.ts";
 export {
+  cacheTag,
   defaultCloudUser,
   deviceTag,
   firmwareTag,

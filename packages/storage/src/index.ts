@@ -26,6 +26,7 @@ export {
   type VolumeResolver,
 } from "./classify.ts";
 export { type ClientConnection, listClientConnections, unansweredMs } from "./client-connections.ts";
+export { hasDirectIo } from "./direct-io.ts";
 export { DiskAccessError } from "./disk-access-error.ts";
 export { diskOwnerProblem, qemuHooks } from "./disk-owner.ts";
 export { drbdLeaveWarning } from "./drbd/leave-warning.ts";

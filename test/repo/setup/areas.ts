@@ -101,7 +101,7 @@ export const areas: Readonly<Record<string, Area>> = {
     suites: ["disks", "tasks", "interruptions", "life", "everyday", "vm"],
     gate: [
       "test/fleet/disks/{backup,commands,dissolve,failover,interruptions,removed-host,reused-names,volumes}.system.test.ts",
-      "test/fleet/jobs/{checks,leftovers}.system.test.ts",
+      "test/fleet/jobs/{checks,leftovers,new-disks}.system.test.ts",
     ],
   },
   lifetime: {

@@ -5,11 +5,13 @@
 
 import {
   addressProblem,
+  cacheTag,
   isBuildTag,
   isIntactKey,
   isUserName,
   parseClassExpression,
   passwordHashPattern,
+  tagValues,
 } from "@berth/policy";
 import { poolName } from "@berth/runtime/config/pool";
 import { z } from "zod";
@@ -57,7 +59,7 @@ export const newGuestFields = z.strictObject({
     .describe("libvirt's XML of further devices, each on one line."),
   tags: listOf(
     literal.refine(
-      (tag) => !isBuildTag(tag) && !/^@[({]/.test(tag),
+      (tag) => (!isBuildTag(tag) || tagValues([tag], cacheTag).length > 0) && !/^@[({]/.test(tag),
       "must be neither a list reference nor a tag that another field sets",
     ),
   )

@@ -84,7 +84,14 @@ const task = z.discriminatedUnion("kind", [
     foreign: z.boolean().optional(),
     pool: text.optional(),
   }),
-  z.object({ kind: z.literal("move-disk"), target: newName, pool: text, id: z.guid() }),
+  /** The disk gets `cache` unless it states a mode. Release 0.4.0 ignores that field. */
+  z.object({
+    kind: z.literal("move-disk"),
+    target: newName,
+    pool: text,
+    id: z.guid(),
+    cache: z.literal("none").optional(),
+  }),
   /** Repairs all of `pool`, or the volumes of the guest `of`. Release 0.4.0 knows no field, and takes the task's guest. */
   z.object({ kind: z.literal("repair-replicas"), pool: text.optional(), of: guest.optional(), from: text.optional() }),
   z.object({ kind: z.literal("verify-replicas"), pool: text }),

@@ -31,6 +31,11 @@ export const inspectionCalls = {
     z.object({ path: text.startsWith("/"), use: z.enum(imageUses), format: text.optional() }),
     imageVerdict,
   ],
+  /** Checks a directory for a new image, and that image's `base`. Hosts of release 0.4.0 lack this call. */
+  inspectDirectory: [
+    z.object({ path: text.startsWith("/"), base: text.startsWith("/").optional() }),
+    z.object({ isShared: z.boolean(), hasDirectIo: z.boolean() }),
+  ],
   /** `facts` is absent if the host lacks the link. */
   inspectLink: [link, z.object({ facts: linkFacts.optional() })],
   /** Makes the host attempt again the changes that the running guest has rejected or ignored, if it has any. */

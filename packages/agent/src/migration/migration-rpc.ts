@@ -24,6 +24,7 @@ const timeoutsMs: Partial<Record<Call, number>> = {
   guestDetails: 20_000,
   hostHas: 15_000,
   inspectImage: 55_000,
+  inspectDirectory: 15_000,
   inspectLink: 20_000,
   retryLiveChanges: 20_000,
   finish: pausedMaxMs,

@@ -21,10 +21,11 @@ interface Guest {
 
 export const deviceTag = "libvirt_device";
 export const firmwareTag = "libvirt_firmware";
+export const cacheTag = "berth_disk_cache";
 
 /** Whether a tag describes part of a built definition, and so has no place beside `env_spec`. */
 export function isBuildTag(entry: string): boolean {
-  return ["cloud_", deviceTag, firmwareTag].some((prefix) => entry.trim().startsWith(prefix));
+  return ["cloud_", deviceTag, firmwareTag, cacheTag].some((prefix) => entry.trim().startsWith(prefix));
 }
 
 export function tagValues(meta: readonly string[], tag: string): readonly string[] {
@@ -43,6 +44,7 @@ const lenientTags: readonly (readonly [tag: MetaTag, pattern: RegExp, blocksBuil
   ["cloud_user_data", /^[A-Za-z0-9+/]+={0,2}$/, true],
   [deviceTag, /^<.*>$/s, true],
   [firmwareTag, /^efi$/, false],
+  [cacheTag, /^none$/, false],
   ["cloud_default_user", /^keep$/, false],
 ];
 
@@ -51,7 +53,7 @@ export function readBuildTags(
   iteration: PromiseIteration,
   reader: AttributeReader,
   guest: Guest,
-): Pick<GuestPromise, "login" | "devices" | "firmware" | "buildProblem"> {
+): Pick<GuestPromise, "login" | "devices" | "firmware" | "diskCache" | "buildProblem"> {
   if (guest.meta.length === 0) return {};
   const { position } = iteration.attributes.get("meta")?.value ?? iteration.promise;
   const known = guest.meta.filter((entry) => parseMetaTag(entry).tag !== undefined);
@@ -85,6 +87,7 @@ export function readBuildTags(
     ...(login && { login }),
     ...(devices.length > 0 && { devices }),
     ...(tagValues(meta, firmwareTag).length > 0 && { firmware: "efi" }),
+    ...(tagValues(meta, cacheTag).length > 0 && { diskCache: "none" }),
     ...(buildProblem && { buildProblem }),
   };
 }

@@ -70,6 +70,10 @@ const table = [
   ["cloud_dns", ["an IP address", "With `cloud_address`, a DNS server. The tag may be repeated."]],
   ["libvirt_firmware", ["efi", "The guest is built with UEFI. An existing guest keeps its firmware."]],
   [
+    "berth_disk_cache",
+    ["none", "The disk of `env_disk` is built with `cache='none'`. An existing guest keeps its mode."],
+  ],
+  [
     "libvirt_device",
     [
       "libvirt's XML of one device",

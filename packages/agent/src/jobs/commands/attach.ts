@@ -3,6 +3,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import { newGuestFields } from "../../converge/new-guest-schema.ts";
 import type { GuestEdit } from "../policy-edits/guest-edit.ts";
+import { withDiskCache } from "./disk-cache.ts";
 import {
   type CheckContext,
   type CheckedCommand,
@@ -141,7 +142,7 @@ async function disk(
     task,
     hint: `A Linux guest finds it at /dev/disk/by-id/virtio-${serial}, whatever device name it assigns.`,
     text: `${guest.name} gets ${path} as its disk ${key}`,
-    edit: { kind: "add-device", key, xml },
+    edit: { kind: "add-device", key, xml: device.kind === "disk" ? await withDiskCache(xml, guest.fleet) : xml },
     wanted: { target: key, present: true },
   };
 }

@@ -1,5 +1,6 @@
 import * as z from "zod";
 import { newGuestFields } from "../../converge/new-guest-schema.ts";
+import { withDiskCaches } from "./disk-cache.ts";
 import { commandRow, onGuest, planTask } from "./guest-command.ts";
 import { poolHost } from "./pools.ts";
 import { keptRecordWarnings, RemoteGuest, refuseExisting } from "./remote-guest.ts";
@@ -19,6 +20,7 @@ export const clone = commandRow({
     await refuseExisting(name, fleet);
     if (pool !== undefined) await poolHost(pool, fleet, guest.host);
     const { plan, step } = await planTask(guest, { kind: "clone", name, uuid: id, pool });
+    const xml = await withDiskCaches(plan.xml ?? "", step.paths ?? [], fleet);
     return {
       host: guest.host,
       sentences: [
@@ -26,7 +28,7 @@ export const clone = commandRow({
         ...plan.sentences,
         isDown ? `${name} stays off until its environment_state is "create".` : `${name} starts once it is copied.`,
       ],
-      steps: [step, { kind: "policy", edit: { kind: "clone", name, xml: plan.xml ?? "", isDown, hostClass } }],
+      steps: [step, { kind: "policy", edit: { kind: "clone", name, xml, isDown, hostClass } }],
     };
   },
 });

@@ -1,7 +1,9 @@
 /** Adds a guest. Its disk exists before policy promises it. */
+import { cacheTag } from "@berth/policy";
 import * as z from "zod";
 import type { NewGuest } from "../../converge/new-guest-schema.ts";
 import { hasQuorum, refusal } from "../../operations/host-checks.ts";
+import { cacheOfFile, withDiskCache } from "./disk-cache.ts";
 import { type CheckContext, commandRow, type PlanContext, type PlannedCommand, planTask } from "./guest-command.ts";
 import { checkImage } from "./image-checks.ts";
 import { checkOnHosts, newGuestNotes, parseDevices } from "./new-guest-checks.ts";
@@ -44,7 +46,8 @@ async function plan(guest: NewGuest, { fleet, id }: PlanContext): Promise<Planne
     const host = await poolHost(guest.pool, fleet);
     const { plan, step } = await planTask(new RemoteGuest(guest.name, host, fleet), { ...task, pool: guest.pool, id });
     if (plan.needsUefi && !guest.uefi) throw refusal(`${guest.image} boots only with UEFI`, "Add --uefi.");
-    const edit = { kind: "new", guest: { ...guest, devices: [plan.xml ?? "", ...(guest.devices ?? [])] } } as const;
+    const devices = [await withDiskCache(plan.xml ?? "", fleet), ...(guest.devices ?? [])];
+    const edit = { kind: "new", guest: { ...guest, devices } } as const;
     return { host, sentences: plan.sentences, steps: [step, { kind: "policy", edit }] };
   }
   const snapshot = await fleet.snapshot();
@@ -52,9 +55,11 @@ async function plan(guest: NewGuest, { fleet, id }: PlanContext): Promise<Planne
   // Work on storage needs a quorum. Otherwise the first start creates the disk, as it also does in a local `volume_dir`.
   const canCreate = jobs !== undefined && hasQuorum(snapshot) && (await guestHosts(fleet)).up.includes(self);
   const disk = canCreate ? await planTask(new RemoteGuest(guest.name, self, fleet), task) : undefined;
-  return {
-    host: self,
-    sentences: [],
-    steps: [...(disk?.plan.paths?.length ? [disk.step] : []), { kind: "policy", edit: { kind: "new", guest } }],
-  };
+  const [path] = disk?.plan.paths ?? [];
+  if (disk === undefined || path === undefined)
+    return { host: self, sentences: [], steps: [{ kind: "policy", edit: { kind: "new", guest } }] };
+  // A release that does not know the tag ignores it, and builds the disk with the default.
+  const cache = await cacheOfFile(path, fleet, guest.image);
+  const tagged = cache === undefined ? guest : { ...guest, tags: [...new Set(guest.tags).add(`${cacheTag}=${cache}`)] };
+  return { host: self, sentences: [], steps: [disk.step, { kind: "policy", edit: { kind: "new", guest: tagged } }] };
 }

@@ -4,6 +4,7 @@ import type { FleetAccess } from "../../operations/fleet-access.ts";
 import { notFound, refusal } from "../../operations/host-checks.ts";
 import { membersWithout } from "../../operations/member-checks.ts";
 import { name } from "../../operations/operation.ts";
+import { cacheOfDisk } from "./disk-cache.ts";
 import { commandRow, onGuest, type PlannedCommand, planTask } from "./guest-command.ts";
 import { guestHosts, RemoteGuest } from "./remote-guest.ts";
 
@@ -64,7 +65,12 @@ export async function planMove(guest: RemoteGuest, pool: string, id: string): Pr
   if (!active) await requireUpgraded(`the move of a guest that is off`, guest.fleet, `Or start ${guest.name} first.`);
   const targets = present.flatMap(({ writable, target }) => (writable ? target : []));
   const planned = await Promise.all(
-    targets.map(async (key) => ({ key, ...(await planTask(guest, { kind: "move-disk", target: key, pool, id })) })),
+    targets.map(async (key) => {
+      const task = { kind: "move-disk", target: key, pool, id } as const;
+      const { plan, step } = await planTask(guest, task);
+      const cache = plan.xml === undefined ? undefined : await cacheOfDisk(plan.xml, guest.fleet);
+      return { key, plan, step: { ...step, task: { ...task, ...(cache && { cache }) } } };
+    }),
   );
   const moves = planned.filter(({ plan }) => plan.xml !== undefined);
   const disks = moves.map(({ key, plan }) => ({ key, xml: plan.xml ?? "" }));

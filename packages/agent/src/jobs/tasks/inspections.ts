@@ -1,10 +1,11 @@
 import type { GuestId } from "@berth/claims";
 import { withheldChange } from "@berth/planner";
-import { inspectImage } from "@berth/storage";
+import { hasDirectIo, inspectImage } from "@berth/storage";
 import type { Reconciler } from "../../converge/reconciler.ts";
 import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
 import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
 import { readLinkFacts, thisLinkHost } from "../../guests/link-facts.ts";
+import { isSharedPath } from "../../policy/shared-path.ts";
 import { authorizeTasks } from "./guest-tasks.ts";
 import type { TaskDependencies } from "./task-context.ts";
 
@@ -26,6 +27,11 @@ export function serveInspections(deps: InspectionDependencies): void {
     inspectImage(from, request) {
       authorizeTasks(deps, from);
       return inspectImage(request, verifyMs);
+    },
+    async inspectDirectory(from, { path, base }) {
+      authorizeTasks(deps, from);
+      const isShared = isSharedPath(`${path}/any`);
+      return { isShared, hasDirectIo: isShared && (await hasDirectIo(path, base)) };
     },
     inspectLink: async (_from, link) => ({ facts: await readLinkFacts(link, links) }),
     async retryLiveChanges(from, { guest }) {

@@ -6,10 +6,12 @@ import {
   leftDisks,
   leftDisksElement,
   leftDisksNote,
+  type NewCache,
   parseXml,
   readDisk,
   sameSource,
   volumeName,
+  withCache,
   withImageOf,
   writeInline,
   writtenDisks,
@@ -25,6 +27,7 @@ import {
   recoverStoppedMove,
   type StoppedMovePorts,
 } from "@berth/records/jobs/storage/volume-steps";
+import { hasRunOn } from "@berth/records/start/outdated-copy";
 import * as z from "zod";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
 import { lastEpoch } from "./delete-disks.ts";
@@ -117,26 +120,32 @@ export async function moveToPool(
         const copy = () => taskOf(() => copyDisksTo(subject, guestNow.job, [volume]));
         yield* running
           ? moveDisk(movePorts(guestNow, volume))
-          : moveStoppedDisk({ ...stoppedPorts(guestNow, volume, state), copy });
+          : moveStoppedDisk({ ...stoppedPorts(guestNow, volume, state, task.cache), copy });
+        if (running) yield* guestNow.withImages((each) => setCache(each, target, task.cache));
       }),
   };
 }
 
-export async function recoverMovedDisk(subject: InterruptedTask): Promise<"done" | "undone" | { kept: string }> {
+export async function recoverMovedDisk(
+  subject: InterruptedTask,
+  { cache }: TaskOf<"move-disk">,
+): Promise<"done" | "undone" | { kept: string }> {
   const { volumes, stopped } = readIntent(moveIntent, subject);
   const [volume] = volumes;
   if (volume === undefined) return "done";
   if (stopped === undefined)
-    return SnapshotGuest.run(subject, (guestNow) =>
-      recoverMove(movePorts(guestNow, { ...volume, bytes: 0, usedBytes: 0, owner: {} })),
-    );
+    return SnapshotGuest.run(subject, function* (guestNow) {
+      const result = yield* recoverMove(movePorts(guestNow, { ...volume, bytes: 0, usedBytes: 0, owner: {} }));
+      if (result === "done") yield* guestNow.withImages((images) => setCache(images, volume.target, cache));
+      return result;
+    });
   const result = await SnapshotGuest.run(subject, (guestNow) =>
     recoverStoppedMove(stoppedPorts(guestNow, volume, stopped), stopped.hasSwitched),
   );
   if (result !== "unknown") return result;
   const [old, moved] = [describeSource(elementOf(stopped.disk)), placeOf(subject.deps, volume)];
   return {
-    kept: `${subject.guest} has run during the move, on ${old} or on ${moved}; its next start uses the latter, so compare them first`,
+    kept: `${subject.guest} has run during the move, probably on ${old}, and stays off; return to that disk with \`virsh edit\`, or start it on ${moved} with \`berth accept-data ${guestWord(subject.guest)}\``,
   };
 }
 
@@ -147,10 +156,31 @@ function elementOf(xml: string): XmlElement {
 }
 
 /** The note keeps a rollback of the policy from returning the guest to the old disk. */
-async function noteLeftDisk(images: GuestImages, target: string): Promise<void> {
+async function noteLeftDisk(
+  images: GuestImages,
+  target: string,
+  copy?: { place: string; epoch: number },
+): Promise<void> {
   const definition = await images.definition();
   const source = describeSource(disksByTarget(definition).get(target) ?? definition);
-  await images.setNote(leftDisksNote, writeInline(leftDisksElement([...leftDisks(definition), { target, source }])));
+  await images.setNote(
+    leftDisksNote,
+    writeInline(leftDisksElement([...leftDisks(definition), { target, source, copy }])),
+  );
+}
+
+async function confirmCopy(images: GuestImages, place: string): Promise<void> {
+  const disks = leftDisks(await images.definition({ inactive: true }));
+  const confirmed = disks.map((disk) => (disk.copy?.place === place ? { ...disk, copy: undefined } : disk));
+  if (disks.some(({ copy }) => copy?.place === place))
+    await images.setNote(leftDisksNote, writeInline(leftDisksElement(confirmed)));
+}
+
+/** QEMU keeps the cache mode of a running guest's disk, so the mode applies from the next start. */
+async function setCache(images: GuestImages, target: string, cache: NewCache): Promise<void> {
+  const disk = disksByTarget(await images.definition({ inactive: true })).get(target);
+  if (disk !== undefined && withCache(disk, cache) !== disk)
+    await images.redefineDisk(target, (each) => withCache(each, cache));
 }
 
 function hasVolume(definition: XmlElement, place: string): boolean {
@@ -166,9 +196,11 @@ function stoppedPorts(
   subject: SnapshotGuest,
   volume: GuestVolume,
   state: z.infer<typeof stoppedMove>,
+  cache?: NewCache,
 ): Omit<StoppedMovePorts, "copy"> {
   const { job } = subject;
   const { deps, guest } = job;
+  const place = placeOf(deps, volume);
   return {
     requireOff: () =>
       subject.withImages(async (images) => {
@@ -183,20 +215,25 @@ function stoppedPorts(
       }),
     define: (which) =>
       subject.withImages(async (images) => {
-        if (which === "new") await noteLeftDisk(images, volume.target);
+        if (which === "new") await noteLeftDisk(images, volume.target, { place, epoch: state.epoch });
         const image = which === "new" ? diskOf(deps, volume) : elementOf(state.disk);
-        await images.redefineDisk(volume.target, (disk) => withImageOf(disk, image));
+        await images.redefineDisk(volume.target, (disk) => withCache(withImageOf(disk, image), cache));
       }),
+    confirm: () => subject.withImages((images) => confirmCopy(images, place)),
     saveSwitch: () =>
       taskOf(() => job.save({ version: 1, volumes: [volume], stopped: { ...state, hasSwitched: true } })),
     *usesNewVolume() {
       yield* taskOf(() => requireHere(subject));
       return yield* subject.withImages(async (images) => ({
-        now: (await images.isActive()) ? hasVolume(await images.definition(), placeOf(deps, volume)) : undefined,
-        next: hasVolume(await images.definition({ inactive: true }), placeOf(deps, volume)),
+        now: (await images.isActive()) ? hasVolume(await images.definition(), place) : undefined,
+        next: hasVolume(await images.definition({ inactive: true }), place),
       }));
     },
     hasRun: () => lastEpoch(deps, guest) > state.epoch,
+    hasRunOnNewVolume() {
+      const record = deps.records.get(guest);
+      return record !== undefined && hasRunOn(record, place);
+    },
     // No claim names the record of a guest that is off, so another host could otherwise start it on the old disk.
     record: () =>
       taskOf(async () => {
