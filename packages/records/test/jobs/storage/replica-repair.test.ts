@@ -50,7 +50,7 @@ test.each([{ only: "h2" }, { stale: "h1" }, { only: "h2", isUnverified: true }])
 test.each([{ disk: "Outdated" }, { disk: "Inconsistent" }, { hasData: false }])(
   "a source with %o fills nothing",
   (change) => {
-    expect(() => replicaToRestore([{ ...source, ...change }, blank], evidence({}), "h1")).toThrow(
+    expect(() => replicaToRestore([blank, { ...source, ...change }], evidence({}), "h1")).toThrow(
       "no replica is complete",
     );
   },
