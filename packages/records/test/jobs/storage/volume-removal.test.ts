@@ -42,3 +42,7 @@ test("a failed removal is a refusal only if the storage shows that the data is i
   expect(() => outcome(returns(false))).toThrow("busy");
   expect(() => outcome(fails("no response"))).toThrow("no response");
 });
+
+test("a removal that succeeds is no refusal", () => {
+  expect(complete(removeOrRefusal({ remove: returns(undefined), isIntact: returns(true) }))).toBeUndefined();
+});
