@@ -20,6 +20,8 @@ export async function probeLink(own: string, peer: string, port: number, limitMs
   const signal = AbortSignal.any([done.signal, AbortSignal.timeout(limitMs)]);
   while (!signal.aborted) {
     const socket = connect({ host: peer, port, localAddress: own });
+    // A refusal can arrive after the wait has been aborted, and would then end the process.
+    socket.on("error", () => {});
     await once(socket, "connect", { signal }).then(succeed, () => delay(signal.aborted ? 0 : retryMs));
     socket.destroy();
   }
