@@ -13,7 +13,6 @@ import { stepKinds } from "./steps/all-steps.ts";
 import { commandsOf, situationOf, stepsOf } from "./steps/step.ts";
 
 const changesNothing = "It changes no guest, disk, pool, host or policy.";
-const needsDrbd = "It acts only on DRBD, and this test has a shared directory.";
 const isSentByCli = "A command of the CLI that is drawn sends it.";
 
 /** Each reason has a list of names, separated by commas. */
@@ -23,7 +22,7 @@ function expectCovered(all: readonly string[], drawn: readonly string[], exempti
 }
 
 function sentKinds(route: "job" | "operation"): string[] {
-  const model = new Model({ settings: "defaults", third: "witness" });
+  const model = new Model({ settings: "defaults", third: "witness", storage: "share" });
   return stepKinds.flatMap(stepsOf).flatMap((step) => step.kind[route]?.(situationOf(step, model)).kind ?? []);
 }
 
@@ -41,7 +40,7 @@ test("each command of the CLI is drawn or exempted", async () => {
       snapshot list, pool volumes, console, check, fmt, plan, policy status, policy pull, policy diff, policy log,
       promises, classes, fleet members, token list, keys show, doctor, debug bundle, notify, language-server, man-page,
       completion`,
-    [needsDrbd]: "pool repair, pool verify, mark-replica",
+    "It is for DRBD resources outside pools.": "mark-replica",
     "It is another name for a command that is drawn.": "forget, witness, keys export, keys import",
     "It runs on every host throughout a sequence.": "agent, dead-man, hook",
     "It creates another fleet.": "fleet init, demo, sim",
@@ -51,7 +50,7 @@ test("each command of the CLI is drawn or exempted", async () => {
 
 test("each job of the API is drawn or exempted", () => {
   const kinds = guestCommandSchema.options.map(({ shape }) => shape.kind.value);
-  expectCovered(kinds, sentKinds("job"), { [needsDrbd]: "repair-replicas, verify-replicas" });
+  expectCovered(kinds, sentKinds("job"), {});
 });
 
 test("each operator command of the API is drawn or exempted", () => {
@@ -70,7 +69,7 @@ test("each POST route of the API is drawn or exempted", () => {
     [changesNothing]: `moves/HOST/plan, moves/HOST/list, consoles, consoles/HOST/read, consoles/HOST/write,
       consoles/HOST/close, checks/pool, checks/ports, checks/notify, checks/migration-socket, failures`,
     [isSentByCli]: `orders, holds, moves/HOST/start, moves/HOST/cancel, guest-calls/HOST, jobs/ID/cancel, settings, reload`,
-    [needsDrbd]: "fence-peer",
+    "DRBD's handler sends it whenever a primary loses its peer.": "fence-peer",
     "libvirt's hook sends it at each start of a guest.": "hook",
     "It needs sign_for_members, which is off by default.": "policy/sign",
     "It dissolves the fleet, and so would end the sequence.": "leave",

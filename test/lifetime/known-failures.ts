@@ -2,8 +2,6 @@
 const knownFailures: Readonly<Record<string, RegExp>> = {
   "The API accepts a disk that is smaller than its image.": /: lost data: vda .* lacks the writes 8191$/,
   "Status does not report the drain of another host that has no guests.": /: status: .* does not mention the drain/,
-  "A further disk of a guest in a directory pool does not count as a volume.":
-    /\(spare volume\): refusal: .*has created no volume/,
 };
 
 export function knownFailure(text: string): string | undefined {

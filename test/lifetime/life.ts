@@ -2,9 +2,8 @@
 import { appendFileSync } from "node:fs";
 import type { JobItem } from "@berth/agent/status/items/job-items";
 import type { Exit } from "../support/fleet/client.ts";
-import { nasPath } from "../support/fleet/fleet-host.ts";
 import { until } from "../support/until.ts";
-import { listFiles } from "./oracle/disks.ts";
+import { imageAt } from "./oracle/disks.ts";
 import type { Model } from "./oracle/model.ts";
 import { Oracle, type Report } from "./oracle/oracle.ts";
 import { overlaps, runOf } from "./oracle/processes.ts";
@@ -15,7 +14,6 @@ import { type Context, isSensible, type Step, situationOf, stepText } from "./st
 
 export type Outcome = "done" | "refused" | "waits";
 
-const timeoutMs = 90_000;
 /** A host's view of the previous step may lag, so a refusal counts only if it lasts this long. */
 const refusalMs = 12_000;
 /** How long the operator waits for something that a degraded fleet need not do. */
@@ -38,16 +36,15 @@ export class Life {
     this.#site = site;
     this.#model = model;
     this.#report = report;
-    this.#oracle = new Oracle(model, nasPath, report);
-    model.spareDisks.push(...site.share.lent);
-    site.log = (text) => appendFileSync(`${site.fleet.folder}/commands.log`, `${new Date().toISOString()} ${text}\n`);
-    for (const host of site.fleet.hosts)
-      host.onWatchdog = () => {
-        if (model.fault?.host !== host.name || model.fault.kind !== "cut off")
-          report("restart", `the watchdog device has reset ${host.name}`);
-        model.fault = { ...model.fault, kind: "dead", host: host.name };
-        void host.powerCut().then(() => site.fleet.heal());
-      };
+    this.#oracle = new Oracle(model, site.equipment, report);
+    const { equipment } = site;
+    site.log = (text) => appendFileSync(`${equipment.folder}/commands.log`, `${new Date().toISOString()} ${text}\n`);
+    equipment.onWatchdog?.((host) => {
+      if (model.fault?.host !== host.name || model.fault.kind !== "cut off")
+        report("restart", `the watchdog device has reset ${host.name}`);
+      model.fault = { ...model.fault, kind: "dead", host: host.name };
+      void host.powerCut().then(() => equipment.cutOff(undefined));
+    });
     // The hosts are not read at one instant, so an overlap counts only if the next sample has it too.
     let earlier: readonly string[] = [];
     this.#watch = setInterval(() => {
@@ -57,13 +54,18 @@ export class Life {
     }, 100);
   }
 
+  async begin(): Promise<void> {
+    await this.#oracle.begin();
+    await this.#site.setUp();
+  }
+
   /** @throws Error if the fleet does not reach the expected state, after which the sequence cannot go on */
   async perform(step: Step): Promise<Outcome> {
     const [site, model] = [this.#site, this.#model];
     site.log(`=== ${stepText(step)}`);
     const [policy, hadJobs] = [await site.policyNumber(step.terminal), this.#openJobs.size > 0];
     const mustSucceed = model.isCalm && isSensible(step, model);
-    const endMs = performance.now() + refusalMs;
+    const endMs = performance.now() + refusalMs * site.equipment.slowness;
     const attempt = async () => {
       const result = await this.#attempt(step);
       if (result.outcome !== "refused" || !mustSucceed || step.kind.mayRefuse?.test(result.output)) return result;
@@ -78,7 +80,7 @@ export class Life {
       throw new Error(`the command was accepted, although its dry run was refused: ${plan}`);
     await this.#eventually("the fleet settles", () => this.#awaited());
     await this.#oracle.checkGuests(site.processes());
-    const { created, deleted } = this.#oracle.checkFiles(site.processes());
+    const { created, deleted } = await this.#oracle.checkFiles(site.processes());
     await checkFindings(site, model, this.#report);
     const number = await site.policyNumber(step.terminal);
     if (number !== model.policies.at(-1)?.number && number > 0) model.recordPolicy(number);
@@ -113,7 +115,8 @@ export class Life {
   }
 
   async #dryRun(step: Step): Promise<Exit> {
-    const state = async () => [await this.#site.policyNumber(step.terminal), ...listFiles(nasPath).keys()].join(" ");
+    const state = async () =>
+      [await this.#site.policyNumber(step.terminal), ...(await this.#site.equipment.list()).keys()].join(" ");
     const [before, exit, after] = [await state(), await send(this.#site, step, this.#model, true), await state()];
     if (exit.code === "crashed" || exit.code === 500) this.#report("crash", exit.output);
     if (before !== after && this.#openJobs.size === 0)
@@ -123,9 +126,10 @@ export class Life {
 
   /** The operator walks away from a job that waits. A calm fleet must finish it. */
   async #runJob(step: Step): Promise<{ exit: Exit | undefined; job: JobItem | undefined }> {
+    const { timeoutMs, equipment } = this.#site;
     const jobs = () => this.#site.list<JobItem>(step.terminal, "jobs");
     const known = (await jobs()).map(({ id }) => id);
-    const leaveMs = performance.now() + (this.#model.isCalm ? timeoutMs : patienceMs);
+    const leaveMs = performance.now() + (this.#model.isCalm ? timeoutMs : patienceMs * equipment.slowness);
     let exit: Exit | undefined;
     void send(this.#site, step, this.#model, false)
       .catch((error): Exit => ({ code: "crashed", output: String(error) }))
@@ -137,7 +141,7 @@ export class Life {
       const hasEnded = seen.exit !== undefined && !(seen.job && isOpen(seen.job));
       return (hasEnded || (seen.job !== undefined && performance.now() > leaveMs)) && seen;
     };
-    return until("the command ends or has a job", probe, 2 * timeoutMs, 200);
+    return until("the command ends or has a job", probe, 2 * timeoutMs, 200 * equipment.slowness);
   }
 
   #comparePlan(step: Step, plan: string, created: readonly string[], deleted: readonly string[]): void {
@@ -145,18 +149,19 @@ export class Life {
     const images = (paths: readonly string[] | null) =>
       (paths ?? [])
         .filter((path) => !path.endsWith(".owner"))
+        .map(imageAt)
         .map((path) => path.replace(/-[\da-f]{8}\b/, ""))
         .sort()
         .join(" ");
     const compare = (verb: string, said: string, found: string) =>
       said === found || this.#report("dry run", `it said that [${said}] would be ${verb}, but [${found}] was`);
     if (step.kind.line.startsWith("snapshot")) return;
-    compare("deleted", images(plan.match(/\/[\w/.-]+(?= is deleted for good)/g)), images(deleted));
+    compare("deleted", images(plan.match(/[\w:]*\/[\w/.:-]+(?= is deleted for good)/g)), images(deleted));
     // Outside a pool, `new` shows the guest's policy instead of its image.
     if (step.kind.job && !/^new (?!.*--pool)/.test(step.kind.line))
       compare(
         "created",
-        images(plan.match(/\/[\w/.-]+(?= is created)|(?<=(?:copied|moves) to )\/[\w/.-]+/g)),
+        images(plan.match(/[\w:]*\/[\w/.:-]+(?= is created)|(?<=(?:copied|moves) to )[\w:]*\/[\w/.:-]*\w/g)),
         images(created),
       );
   }
@@ -178,7 +183,7 @@ export class Life {
     if (awaited.length > 0) return awaited;
     for (const process of processes.filter(({ executes, guest }) => executes && !model.busy.has(guest)))
       if ((await runOf(process)) === "booting") awaited.push(`${process.guest} does not boot`);
-    return awaited;
+    return awaited.length > 0 ? awaited : ((await site.equipment.awaited?.()) ?? []);
   }
 
   /** Applies the jobs that have ended, and describes those that have no reason to wait. */
@@ -195,7 +200,7 @@ export class Life {
       for (const name of job.guests) model.busy.delete(name);
       if (job.state === "done") apply();
     }
-    const mayWait = model.fault || model.share === "full" || model.isShutDown || model.held.size > 0;
+    const mayWait = model.fault || !model.isStorageSound || model.isShutDown || model.held.size > 0;
     return [...this.#openJobs.keys()].flatMap((id) => {
       const job = jobs.find((each) => each.id === id);
       return mayWait ? [] : `the job "${job?.command ?? id}" is open: ${job?.reason}`;
@@ -210,7 +215,9 @@ export class Life {
       if (awaited.join("; ") !== before) this.#site.log(`Awaited: ${awaited.join("; ") || "nothing"}`);
       return awaited.length === 0;
     };
-    await until(what, isReached, timeoutMs, everyMs, () => awaited.join("; "));
+    await until(what, isReached, this.#site.timeoutMs, everyMs * this.#site.equipment.slowness, () =>
+      awaited.join("; "),
+    );
   }
 
   /** Call this once all conditions have ended. */
@@ -218,7 +225,7 @@ export class Life {
     await this.#eventually("nothing needs attention", () => followRemedies(this.#site, this.#model), 2_000);
     await this.#eventually("the fleet settles", () => this.#awaited());
     await this.#oracle.checkGuests(this.#site.processes());
-    this.#oracle.checkFiles(this.#site.processes());
+    await this.#oracle.checkFiles(this.#site.processes());
   }
 
   [Symbol.dispose](): void {

@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { exitOnHelp } from "../repo/script-help.ts";
+import { storages } from "./oracle/model.ts";
 import { type Result, replay, runSeed } from "./run.ts";
 import { parseSequence, sequenceText, shorten } from "./sequence.ts";
 import { summary } from "./summary.ts";
@@ -12,6 +13,7 @@ Runs random sequences of commands and failures on real fleets, or replays those 
   --steps N       draw this many steps in all (default: 100)
   --length N      the steps of one fleet, at most 500 (default: 100)
   --seed N        the first seed (default: a random one)
+  --storage NAME  where the pools are: share (the default), ceph or drbd
   --shrink        shorten the first sequence that fails
   --checkout DIR  test the agents and commands of another checkout`;
 
@@ -20,7 +22,14 @@ exitOnHelp(usage);
 function readArguments() {
   try {
     const text = { type: "string" } as const;
-    const options = { steps: text, length: text, seed: text, checkout: text, shrink: { type: "boolean" } } as const;
+    const options = {
+      steps: text,
+      length: text,
+      seed: text,
+      storage: text,
+      checkout: text,
+      shrink: { type: "boolean" },
+    } as const;
     const { values, positionals } = parseArgs({ allowPositionals: true, options });
     const numbers = {
       steps: Number(values.steps ?? 100),
@@ -30,14 +39,21 @@ function readArguments() {
     for (const [name, number] of Object.entries(numbers))
       if (!Number.isInteger(number) || number < 1) throw new Error(`--${name} must be a positive integer`);
     if (numbers.length > 500) throw new Error("--length must be at most 500");
-    return { ...values, ...numbers, sequences: positionals.map((file) => parseSequence(readFileSync(file, "utf8"))) };
+    const storage = storages.find((name) => name === (values.storage ?? "share"));
+    if (storage === undefined) throw new Error(`--storage must be one of ${storages.join(", ")}`);
+    return {
+      ...values,
+      ...numbers,
+      storage,
+      sequences: positionals.map((file) => parseSequence(readFileSync(file, "utf8"))),
+    };
   } catch (error) {
     console.error(`${(error as Error).message}\n${usage}`);
     process.exit(2);
   }
 }
 
-const { steps, length, seed, checkout, shrink, sequences } = readArguments();
+const { steps, length, seed, storage, checkout, shrink, sequences } = readArguments();
 
 // The share is mounted in a namespace of this process, so that it disappears however the process ends.
 if (process.env.BERTH_OWN_MOUNTS === undefined) {
@@ -50,7 +66,7 @@ const results: Result[] = [];
 for (const sequence of sequences) results.push(await replay(sequence, options));
 for (let drawn = 0; sequences.length === 0 && drawn < steps; drawn += length) {
   console.log(`\n# Seed ${seed + results.length}`);
-  results.push(await runSeed(seed + results.length, Math.min(length, steps - drawn), options));
+  results.push(await runSeed(seed + results.length, Math.min(length, steps - drawn), storage, options));
 }
 console.log(["", ...summary(results).slice(sequences.length === 0 ? 0 : -1)].join("\n"));
 

@@ -35,11 +35,17 @@ export interface RunOptions {
 }
 
 /** The steps also depend on where Berth places the guests, so only the printed sequence replays a run exactly. */
-export function runSeed(seed: number, length: number, options: RunOptions): Promise<Result> {
+export function runSeed(
+  seed: number,
+  length: number,
+  storage: Layout["storage"],
+  options: RunOptions,
+): Promise<Result> {
   const random = new SeededChoice(seed, 0);
   const layout: Layout = {
-    settings: seed % 2 === 0 ? "defaults" : "production",
-    third: seed % 4 < 2 ? "hypervisor" : "witness",
+    settings: seed % 2 === 0 || storage === "drbd" ? "defaults" : "production",
+    third: seed % 4 < 2 && storage !== "drbd" ? "hypervisor" : "witness",
+    storage,
   };
   return run(layout, options, function* (model) {
     let guest: string | undefined;
@@ -85,7 +91,7 @@ async function run(
   print(sequenceText({ layout, steps }).trim());
   try {
     using life = new Life(site, model, report);
-    await site.setUp();
+    await life.begin();
     for (const step of withRecovery(source(model), model)) {
       const [conditions, startMs] = [model.conditions(step.values.guest), performance.now()];
       steps.push(step);
@@ -98,15 +104,16 @@ async function run(
   } catch (error) {
     report("stuck", (error as Error).message);
     print(steps.slice(performed.length).map(stepText).join() || "# the final checks");
-    for (const host of model.availableHypervisors.filter((name) => site.fleet.host(name).isUp))
+    for (const host of model.availableHypervisors.filter((name) => site.host(name).isUp))
       for (const line of ["status", ...[...model.guests.keys()].map((name) => `explain ${name}`)])
         await site.berth(host, line);
   }
   if (failures.some(({ known }) => !known)) {
-    const file = `${site.fleet.folder}/sequence.txt`;
+    const file = `${site.equipment.folder}/sequence.txt`;
     writeFileSync(file, sequenceText({ layout, steps }));
+    site.equipment.keepLogs();
     print(
-      `# ${site.fleet.keepLogs()}\n# To replay it: npm run lifetime -- ${checkout ? `--checkout ${checkout} ` : ""}${file}`,
+      `# logs: ${site.equipment.folder}\n# To replay it: npm run lifetime -- ${checkout ? `--checkout ${checkout} ` : ""}${file}`,
     );
   }
   return { layout, steps, performed, failures };

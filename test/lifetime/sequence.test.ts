@@ -5,7 +5,7 @@ import { overlaps } from "./oracle/processes.ts";
 import { parseSequence, sequenceText, shorten } from "./sequence.ts";
 import { drawStep } from "./steps/all-steps.ts";
 
-const layout = { settings: "production", third: "witness" } as const;
+const layout = { settings: "production", third: "witness", storage: "ceph" } as const;
 
 function draw(seed: number) {
   const [random, model] = [new Random(seed), new Model(layout)];

@@ -9,7 +9,7 @@ export interface Sequence {
 }
 
 export function sequenceText({ layout, steps }: Sequence): string {
-  return [`fleet ${layout.settings} ${layout.third}`, ...steps.map(stepText), ""].join("\n");
+  return [`fleet ${layout.settings} ${layout.third} ${layout.storage}`, ...steps.map(stepText), ""].join("\n");
 }
 
 export function parseSequence(text: string): Sequence {
@@ -17,10 +17,13 @@ export function parseSequence(text: string): Sequence {
     .split("\n")
     .map((line) => line.replace(/#.*/, "").trim())
     .filter(Boolean);
-  const [, settings, third] = /^fleet (defaults|production) (hypervisor|witness)$/.exec(first) ?? [];
+  const [, settings, third, storage = "share"] =
+    /^fleet (defaults|production) (hypervisor|witness)(?: (share|ceph|(?<=defaults witness )drbd))?$/.exec(first) ?? [];
   if (!settings)
-    throw new Error(`a sequence begins with "fleet defaults|production hypervisor|witness", not "${first}"`);
-  return { layout: { settings, third } as Layout, steps: lines.map(parseStep) };
+    throw new Error(
+      `a sequence begins with "fleet defaults|production hypervisor|witness [share|ceph]" or "fleet defaults witness drbd", not "${first}"`,
+    );
+  return { layout: { settings, third, storage } as Layout, steps: lines.map(parseStep) };
 }
 
 /**

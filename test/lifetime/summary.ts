@@ -1,10 +1,11 @@
 /** Says what a run has covered. */
-import { conditions } from "./oracle/model.ts";
+import { conditionsOn } from "./oracle/model.ts";
 import type { Result } from "./run.ts";
 import { stepKinds } from "./steps/all-steps.ts";
 import { commandsOf } from "./steps/step.ts";
 
 export function summary(results: readonly Result[]): string[] {
+  const conditions = [...new Set(results.flatMap(({ layout }) => conditionsOn(layout.storage)))];
   const performed = results.flatMap((result) => result.performed);
   const commands = performed.filter(({ step }) => commandsOf(step.kind).length > 0);
   const refused = commands.filter(({ outcome }) => outcome === "refused").length;
@@ -18,6 +19,7 @@ export function summary(results: readonly Result[]): string[] {
   return [
     `${gaps.flatMap(({ missing }) => missing).length} of ${names.length * conditions.length} pairs of command and condition were never drawn:`,
     ...gaps.map(({ name, times, missing }) => `  ${name} (${times} times): ${missing.join(", ") || "none"}`),
+    `Steps under each condition: ${conditions.map((name) => `${name} ${performed.filter((each) => each.conditions.includes(name)).length}`).join(", ")}.`,
     `${refused} of ${commands.length} commands were refused (${Math.round((100 * refused) / (commands.length || 1))}%).`,
     ...new Set(failures.flatMap(({ known }) => (known ? `Known failure: ${known}` : []))),
     `${performed.length} steps in ${results.length} sequences had ${failures.filter(({ known }) => !known).length} new failures.`,

@@ -1,4 +1,5 @@
 /** What an operator may expect of a fleet after its commands and failures so far. */
+import type { Image } from "./disks.ts";
 
 export const guestNames = ["ant", "bee", "cow"];
 export const hostNames = ["h1", "h2", "h3"];
@@ -8,7 +9,11 @@ export interface Layout {
   /** `production` follows the checklist, with watchdog devices and pins. */
   readonly settings: "defaults" | "production";
   readonly third: "hypervisor" | "witness";
+  /** Where the pools are. With DRBD, there is no share, the settings are the defaults, and the third host is a witness. */
+  readonly storage: (typeof storages)[number];
 }
+
+export const storages = ["share", "ceph", "drbd"] as const;
 
 export interface Disk {
   /** The numbers of its acknowledged writes. No number is used twice, so they also identify the disk. */
@@ -57,6 +62,12 @@ export interface HostFault {
   readonly wasHeld?: boolean;
 }
 
+/** What keeps the replicas of DRBD volumes apart. Except with a broken link, those on `host` are the deficient ones. */
+export interface ReplicaFault {
+  readonly kind: "resync" | "dead disk" | "unrepaired" | "broken link";
+  readonly host?: string;
+}
+
 export class Model {
   readonly layout: Layout;
   readonly guests = new Map<string, Guest>();
@@ -80,6 +91,11 @@ export class Model {
   readonly policies: { readonly number: number; readonly promises: ReadonlyMap<Guest, Terms> }[] = [];
   fault: HostFault | undefined;
   share: "slow" | "full" | undefined;
+  replicaFault: ReplicaFault | undefined;
+  /** The host whose volume groups have no free space. */
+  fullGroups: string | undefined;
+  /** What the storage had at the last check. */
+  images: ReadonlyMap<string, Image> = new Map();
   isShutDown = false;
   hasOneVoter = false;
   growths = 0;
@@ -100,8 +116,28 @@ export class Model {
     return [...this.held].some((subject) => !guestNames.includes(subject));
   }
 
+  get hasShare(): boolean {
+    return this.layout.storage !== "drbd";
+  }
+
+  /** Whether new disks and the guests' jobs can count on the storage. */
+  get isStorageSound(): boolean {
+    return this.share !== "full" && !this.replicaFault && !this.fullGroups;
+  }
+
+  get canMirror(): boolean {
+    return !this.replicaFault && this.availableHypervisors.length === this.hypervisors.length;
+  }
+
   get isCalm(): boolean {
-    return !this.fault && this.share !== "full" && !this.isShutDown && !this.isHostHeld && this.busy.size === 0;
+    return !this.fault && this.isStorageSound && !this.isShutDown && !this.isHostHeld && this.busy.size === 0;
+  }
+
+  /** Whether the host's own storage is sure to have the guest's last writes. */
+  hasData(guest: Guest, host: string): boolean {
+    const { replicaFault } = this;
+    if (replicaFault === undefined) return true;
+    return replicaFault.kind === "broken link" ? host === guest.host : ![undefined, host].includes(replicaFault.host);
   }
 
   guest(name: string): Guest {
@@ -169,7 +205,8 @@ export class Model {
     // A silent host may have a domain with the name of a guest that has never run.
     const mayBeUnseen = this.fault !== undefined && guest.host === undefined;
     const hosts = this.candidates(guest);
-    return waitsForHost || isBlocked || mayBeUnseen || hosts.length === 0 ? "either" : hosts;
+    const lacksData = !hosts.some((host) => this.hasData(guest, host));
+    return waitsForHost || isBlocked || mayBeUnseen || lacksData ? "either" : hosts;
   }
 
   /** Whether a documented limit of the guest's situation is the reason that a refusal gives. */
@@ -200,23 +237,28 @@ export class Model {
       "never run": guests.some(({ host }) => host === undefined),
       slow: this.share === "slow",
       full: this.share === "full",
+      resync: this.replicaFault?.kind === "resync",
+      "dead disk": this.replicaFault?.kind === "dead disk",
+      unrepaired: this.replicaFault?.kind === "unrepaired",
+      "broken link": this.replicaFault?.kind === "broken link",
+      "full group": this.fullGroups !== undefined,
     };
     return conditions.filter((condition) => inForce[condition]);
   }
 }
 
-export const conditions = [
-  "dead",
-  "cut off",
-  "drained",
-  "without agent",
-  "stopped",
-  "held",
-  "pinned",
-  "never run",
-  "slow",
-  "full",
-] as const;
+const ofFleets = ["dead", "cut off", "drained", "without agent", "stopped", "held", "pinned", "never run"] as const;
+const ofShares = ["slow", "full"] as const;
+const ofReplicas = ["resync", "dead disk", "unrepaired", "broken link", "full group"] as const;
+const conditions = [...ofFleets, ...ofShares, ...ofReplicas];
+
+/** Returns the conditions that a fleet with this storage can have. */
+export function conditionsOn(storage: Layout["storage"]): readonly Condition[] {
+  return storage === "drbd"
+    ? [...ofFleets.filter((name) => name !== "pinned"), ...ofReplicas]
+    : [...ofFleets, ...ofShares];
+}
+
 export type Condition = (typeof conditions)[number];
 
 export function filesOf(guest: Guest | undefined): string[] {

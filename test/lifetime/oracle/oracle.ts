@@ -1,7 +1,6 @@
 /** Compares the processes and the files with the model. After a fault, the model takes on what was found. */
 /// <reference lib="esnext.collection" />
-import { basename } from "node:path";
-import { listFiles, templateWrite, writesIn } from "./disks.ts";
+import { type Image, type Images, templateWrite, volumeName } from "./disks.ts";
 import { filesOf, type Guest, guestNames, type Model, type Terms } from "./model.ts";
 import { type Process, runOf, write } from "./processes.ts";
 
@@ -11,9 +10,9 @@ const targetsOf = ({ disks }: Process | Terms) => [...disks.keys()].sort().join(
 
 export class Oracle {
   readonly #model: Model;
-  readonly #share: string;
+  readonly #images: Images;
   readonly #report: Report;
-  #files: Map<string, string>;
+  #files = new Map<string, Image>();
   /** The files that guests had at the last check. */
   #inUse: readonly string[] = [];
   /** A write that was not acknowledged may or may not reach its disk. */
@@ -21,11 +20,15 @@ export class Oracle {
   /** The lower numbers mark the foreign images. */
   #nextWrite = 16;
 
-  constructor(model: Model, share: string, report: Report) {
+  constructor(model: Model, images: Images, report: Report) {
     this.#model = model;
-    this.#share = share;
+    this.#images = images;
     this.#report = report;
-    this.#files = listFiles(share);
+  }
+
+  /** Notes what the storage has before the first step. */
+  async begin(): Promise<void> {
+    this.#files = await this.#images.list();
   }
 
   /** Describes what has yet to happen. */
@@ -106,7 +109,7 @@ export class Oracle {
     for (const [target, disk] of guest.terms.disks) {
       const [number, files] = [numbers.get(target), process.disks.get(target)?.files];
       if (number === undefined || files?.[0] === undefined) continue;
-      const found = (await writesIn(files[0])).difference(this.#unacknowledged);
+      const found = (await this.#images.writesIn(files[0], process.host)).difference(this.#unacknowledged);
       const [lost, extra] = [disk.writes.difference(found), found.difference(new Set([...disk.writes, number]))];
       const subject = `${target} of ${guest.name} (${files[0]})`;
       if (lost.size > 0) this.#report("lost data", `${subject} lacks the writes ${[...lost]}`);
@@ -121,13 +124,14 @@ export class Oracle {
   }
 
   /** Checks that no other file than a guest's was changed, and none deleted without cause. */
-  checkFiles(processes: readonly Process[]): { readonly created: string[]; readonly deleted: string[] } {
+  async checkFiles(processes: readonly Process[]): Promise<{ created: string[]; deleted: string[] }> {
     const model = this.#model;
-    const [before, now] = [this.#files, listFiles(this.#share)];
+    model.images = await this.#images.list();
+    const [before, now] = [this.#files, new Map(model.images)];
     const isBusy = (path: string) => [...model.busy].some((name) => path.includes(name));
     // The files of an open job are judged when it ends.
     for (const path of now.keys()) if (isBusy(path) && !before.has(path)) now.delete(path);
-    for (const [path, version] of before) if (isBusy(path)) now.set(path, version);
+    for (const [path, image] of before) if (isBusy(path)) now.set(path, image);
     const created = [...now.keys()].filter((path) => !before.has(path));
     const deleted = [...before.keys()].filter((path) => !now.has(path));
     for (const path of created) this.#assign(path);
@@ -136,8 +140,8 @@ export class Oracle {
     for (const path of deleted)
       if (!model.deletable.has(path.replace(/\/\.([^/]+)\.owner$/, "/$1.qcow2")))
         this.#report("deleted file", `${path} was deleted`);
-    for (const [path, version] of now)
-      if ((before.get(path) ?? version) !== version && ![...inUse, ...this.#inUse].includes(path))
+    for (const [path, { version }] of now)
+      if ((before.get(path)?.version ?? version) !== version && ![...inUse, ...this.#inUse].includes(path))
         this.#report("changed file", `${path} was changed, although no guest has it`);
     for (const { terms } of model.guests.values())
       for (const disk of terms.disks.values()) disk.files = disk.files.filter((file) => now.has(file));
@@ -149,7 +153,7 @@ export class Oracle {
 
   /** No process shows the new images of a guest that is off, so they are assigned by their names. */
   #assign(path: string): void {
-    const [, name = "", target = "vda"] = /^(?:berth-)?([a-z]+)(?:-(vd.))?/.exec(basename(path)) ?? [];
+    const [, name = "", target = "vda"] = /^(?:berth-)?([a-z]+)(?:-(vd.))?/.exec(volumeName(path)) ?? [];
     const disk = this.#model.guests.get(name)?.terms.disks.get(target);
     if (disk !== undefined && !disk.files.includes(path)) disk.files = [path, ...disk.files];
   }

@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { promisify } from "node:util";
-import { sectorBytes } from "./disks.ts";
+import { imageAt, sectorBytes } from "./disks.ts";
 
 export interface Machine {
   readonly host: string;
@@ -42,7 +42,8 @@ function disksIn(xml: string): Process["disks"] {
   const disks = (xml.match(/<disk .*?<\/disk>/gs) ?? []).filter((disk) => !disk.includes("<readonly/>"));
   return new Map(
     disks.map((disk) => {
-      const files = disk.replace(/<mirror.*<\/mirror>/s, "").match(/(?<=<source file=')[^']+/g) ?? [];
+      const sources = disk.replace(/<mirror.*<\/mirror>/s, "").match(/(?<=<source [^>]*(?:file|dev|name)=')[^']+/g);
+      const files = (sources ?? []).map(imageAt);
       return [
         /<target dev='(\w+)/.exec(disk)?.[1] ?? "",
         { alias: /<alias name='([^']+)/.exec(disk)?.[1] ?? "", files },

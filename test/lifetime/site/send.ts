@@ -4,11 +4,11 @@ import { lineOf, type Step, situationOf } from "../steps/step.ts";
 import type { Site } from "./site.ts";
 
 /** Sends a step's command through the CLI or the API. */
-export function send(site: Site, step: Step, model: Model, isDryRun: boolean): Promise<Exit> {
+export async function send(site: Site, step: Step, model: Model, isDryRun: boolean): Promise<Exit> {
   const { kind, terminal, via } = step;
   const situation = situationOf(step, model);
   if (via === "berth") {
-    const line = `${lineOf(step).replace(/ \(.*\)$/, "")} ${kind.more?.(situation) ?? ""}`.trim();
+    const line = `${lineOf(step).replace(/ \(.*\)$/, "")} ${kind.more?.({ ...situation, site }) ?? ""}`.trim();
     return site.berth(terminal, isDryRun ? line.replace(/ -- |$/, " --dry-run$&") : line);
   }
   const common = { operator: "ops", dry_run: isDryRun };
@@ -16,7 +16,7 @@ export function send(site: Site, step: Step, model: Model, isDryRun: boolean): P
     ? site.api(terminal, "/v1/jobs", {
         ...common,
         command: kind.job(situation),
-        policy_token: site.policyToken(terminal),
+        policy_token: await site.policyToken(terminal),
       })
     : site.api(terminal, "/v1/operate", { ...common, ...kind.operation?.(situation), strict: true });
 }

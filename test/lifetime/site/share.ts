@@ -8,32 +8,34 @@ import { guestImage } from "./guest-image.ts";
 
 /** The volumes of other fleets have the names of this fleet's guests. Only that in `fast` has a mark. */
 export const foreignVolume = "berth-ant-vda-0f0f0f0f";
+export const foreignMark = JSON.stringify({ version: 1, fleet: "another" });
 const capacity = "4G";
 
 export class Share {
   readonly #directory: string;
   #throttle: NodeJS.Timeout | undefined;
   #servers: readonly number[] = [];
-  /** Images that an operator may lend to a guest. */
-  readonly lent: Disk[];
 
-  constructor(directory: string) {
+  constructor(directory: string, model: Model) {
     this.#directory = directory;
     execFileSync("mount", ["-t", "tmpfs", "-o", `size=${capacity},mode=755`, "share", directory]);
     execFileSync("mount", ["--bind", "--mkdir", directory, nasPath]);
     createImage("template.qcow2", templateWrite);
     writeFileSync(`${nasPath}/key.pub`, `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${"B".repeat(43)}`);
     writeFileSync(`${nasPath}/tools.iso`, Buffer.alloc(65_536));
+    // An operator may lend these images to a guest. Berth would choose their names for the guests' second disks.
+    if (model.hasShare)
+      model.spareDisks.push(...guestNames.map((name, index) => createImage(`${name}-vdb.qcow2`, 4 + index)));
+    if (model.layout.storage !== "share") return;
     for (const [index, pool] of poolNames.entries()) {
       mkdirSync(`${nasPath}/${pool}`);
       createImage(`${pool}/${foreignVolume}.qcow2`, 1 + index);
     }
-    writeFileSync(`${nasPath}/fast/.${foreignVolume}.owner`, JSON.stringify({ version: 1, fleet: "another" }));
-    // Berth would choose these names for the guests' second disks.
-    this.lent = guestNames.map((name, index) => createImage(`${name}-vdb.qcow2`, 4 + index));
+    writeFileSync(`${nasPath}/fast/.${foreignVolume}.owner`, foreignMark);
   }
 
-  set(state: Model["share"]): void {
+  /** @param otherServers the processes of other storage, which are slow whenever the share is */
+  set(state: Model["share"], otherServers: readonly number[] = []): void {
     const { blocks, bfree, bsize } = statfsSync(this.#directory);
     const size = state === "full" ? (blocks - bfree) * bsize : capacity;
     execFileSync("mount", ["-o", `remount,size=${size}`, this.#directory]);
@@ -42,8 +44,8 @@ export class Share {
     this.#servers = [];
     if (state !== "slow") return;
     const { stdout } = spawnSync("pgrep", ["-f", `^bindfs .* ${this.#directory} `], { encoding: "utf8" });
-    this.#servers = (stdout.match(/\d+/g) ?? []).map(Number);
-    // The hosts' FUSE servers answer for 100 ms in every 400 ms.
+    this.#servers = [...(stdout.match(/\d+/g) ?? []).map(Number), ...otherServers];
+    // The servers answer for 100 ms in every 400 ms.
     let tick = 0;
     this.#throttle = setInterval(() => this.#signal(++tick % 4 === 0 ? "SIGCONT" : "SIGSTOP"), 100);
   }

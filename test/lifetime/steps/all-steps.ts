@@ -7,10 +7,19 @@ import { guestSteps } from "./guest-steps.ts";
 import { maintenanceSteps } from "./maintenance-steps.ts";
 import { membershipSteps } from "./membership-steps.ts";
 import { policySteps } from "./policy-steps.ts";
+import { replicaSteps } from "./replica-steps.ts";
 import { applies, isSensible, type Step, stepsOf, stepText } from "./step.ts";
 
 /** Recovery follows this order, so that hosts are back before their guests are started. */
-export const stepKinds = [faultSteps, membershipSteps, maintenanceSteps, guestSteps, diskSteps, policySteps].flat();
+export const stepKinds = [
+  faultSteps,
+  membershipSteps,
+  replicaSteps,
+  maintenanceSteps,
+  guestSteps,
+  diskSteps,
+  policySteps,
+].flat();
 const allSteps = stepKinds.flatMap(stepsOf);
 const stepsByText = new Map(allSteps.map((step) => [stepText(step), step]));
 

@@ -1,8 +1,6 @@
 /** The commands that change a guest's hardware, its snapshots, and the pools. */
-import { existsSync } from "node:fs";
-import { basename, dirname } from "node:path";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
-import { sizeOf } from "../oracle/disks.ts";
+import { volumeName } from "../oracle/disks.ts";
 import { type Disk, filesOf, type Terms } from "../oracle/model.ts";
 import { foreignVolume } from "../site/share.ts";
 import { type Context, isHeld, isPromised, runs, type Situation, type StepKind } from "./step.ts";
@@ -14,10 +12,17 @@ const ofGuest = { hasDryRun: true, applies: isPromised, isSensible: mayChange } 
 const hasFreeTarget = (at: Situation) => isPromised(at) && !termsOf(at).disks.has("vdc");
 
 const spares = ({ model }: Situation) =>
-  model.spareDisks.filter(({ files }) => files.length > 0 && files.every(existsSync));
-const newestSpare = (at: Situation) => spares(at).at(-1)?.files[0] ?? "";
-const inPool = ({ pool }: Situation, files: readonly string[]) =>
-  files.findLast((file) => dirname(file).endsWith(pool));
+  model.spareDisks.filter(({ files }) => files.length > 0 && files.every((file) => model.images.has(file)));
+const isFile = (image: string) => image.startsWith(nasPath);
+/** `attach` takes no volume of Ceph or DRBD. Only a rollback gives one back. */
+const newestSpare = (at: Situation) => spares(at).findLast(({ files }) => files.every(isFile))?.files[0] ?? "";
+const inPool = ({ model, pool }: Situation, files: readonly string[]) =>
+  files.findLast((file) => model.images.get(file)?.pool === pool);
+/** A snapshot needs all disks to be files, or all to be on Ceph. */
+function canSnapshot({ model, guest }: Situation): boolean {
+  const images = filesOf(model.guest(guest));
+  return images.every(isFile) || images.every((image) => image.startsWith("rbd:"));
+}
 /** Each growth asks for more than any earlier one. */
 const grownMib = ({ model }: Situation) => 5 + model.growths;
 
@@ -62,7 +67,7 @@ function device(kind: Terms["devices"][number], name: string): StepKind[] {
 
 /** Only a spare volume may be deleted. The oracle reports the loss of any other. */
 function deleteVolume(which: string, weight: number, find: (at: Situation) => string | undefined): StepKind {
-  const nameOf = (at: Situation) => basename(find(at) ?? "", ".qcow2");
+  const nameOf = (at: Situation) => volumeName(find(at) ?? "");
   return {
     line: `pool delete-volume {pool} --yes (${which} volume)`,
     weight,
@@ -73,7 +78,7 @@ function deleteVolume(which: string, weight: number, find: (at: Situation) => st
     job: (at) => ({ kind: "delete-volume", pool: at.pool, guest: nameOf(at) }),
     effect({ model, plan }) {
       const files = which === "spare" ? model.spareDisks.flatMap(({ files }) => files) : [];
-      for (const file of files) if (plan.includes(file)) model.deletable.add(file);
+      for (const file of files) if (plan.includes(volumeName(file))) model.deletable.add(file);
     },
   };
 }
@@ -102,7 +107,8 @@ export const diskSteps: readonly StepKind[] = [
     effect(at) {
       const [top, mib] = [termsOf(at).disks.get("vda")?.files[0], /to (\d+)MiB/.exec(at.plan)?.[1]];
       at.model.growths++;
-      if (top) at.expect(`${top} has ${mib} MiB`, async () => (await sizeOf(top)) === Number(mib) * 2 ** 20);
+      if (top)
+        at.expect(`${top} has ${mib} MiB`, async () => (await at.site.equipment.sizeOf(top)) === Number(mib) * 2 ** 20);
     },
   },
   {
@@ -110,15 +116,21 @@ export const diskSteps: readonly StepKind[] = [
     line: "set {guest} --pool {pool}",
     weight: 3,
     isSensible: (at) =>
-      mayChange(at) && runs(at) && snapshotsOf(at).size === 0 && !inPool(at, filesOf(at.model.guest(at.guest))),
+      mayChange(at) &&
+      at.model.guest(at.guest).host !== undefined &&
+      snapshotsOf(at).size === 0 &&
+      !inPool(at, filesOf(at.model.guest(at.guest))),
     job: ({ guest, pool }) => ({ kind: "set", guest, pool }),
     effect(at) {
       const moved = [...termsOf(at).disks].filter(([target]) => at.plan.includes(`disk ${target} moves`));
       for (const [target, disk] of moved) {
         at.model.spareDisks.push({ ...disk });
         disk.files = [];
-        const files = () => at.site.runningCopy(at.guest)?.disks.get(target)?.files ?? [];
-        if (runs(at)) at.expect(`${target} of ${at.guest} is in the pool`, () => inPool(at, files()) !== undefined);
+        const isInPool = async () => {
+          const [top = ""] = at.site.runningCopy(at.guest)?.disks.get(target)?.files ?? [];
+          return (await at.site.equipment.list()).get(top)?.pool === at.pool;
+        };
+        if (runs(at)) at.expect(`${target} of ${at.guest} is in the pool`, isInPool);
       }
     },
   },
@@ -160,7 +172,7 @@ export const diskSteps: readonly StepKind[] = [
     ...ofGuest,
     line: "snapshot create {guest} {snapshot}",
     weight: 5,
-    isSensible: (at) => !snapshotsOf(at).has(at.snapshot),
+    isSensible: (at) => canSnapshot(at) && !snapshotsOf(at).has(at.snapshot),
     job: ({ guest, snapshot }) => ({ kind: "create-snapshot", guest, name: snapshot }),
     effect(at) {
       at.model.guest(at.guest).hasUnrecordedSnapshot ||= at.plan.includes("knows the snapshot");
@@ -210,7 +222,8 @@ export const diskSteps: readonly StepKind[] = [
     effect: ({ model, pool }) => model.pools.delete(pool),
   },
   {
-    line: `pool add {pool} dir:${nasPath}/{pool}`,
+    line: "pool add {pool} (its storage)",
+    more: ({ site, pool }) => site.equipment.poolSource(pool),
     weight: 5,
     isRecovery: true,
     applies: ({ model, pool }) => !model.pools.has(pool),

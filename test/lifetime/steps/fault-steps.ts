@@ -1,5 +1,5 @@
 /** Failures that last until a later step ends them. At most one host is away, so the fleet keeps its quorum. */
-import { type HostFault, hostNames, type Model } from "../oracle/model.ts";
+import type { HostFault, Model } from "../oracle/model.ts";
 import { promisedSurvivors } from "../status-rules.ts";
 import { allArePromised } from "./maintenance-steps.ts";
 import { type Context, isPromised, type Situation, type StepKind } from "./step.ts";
@@ -14,7 +14,10 @@ function hostFault(name: string, kind: HostFault["kind"], strike: (at: Context) 
     line: `${name} {host}`,
     weight: kind === "dead" ? 2.5 : 1.5,
     applies(at) {
-      const { fault, hasOneVoter, isShutDown, guests } = at.model;
+      const { fault, hasOneVoter, isShutDown, guests, replicaFault, hypervisors } = at.model;
+      // A guest that runs on a deficient replica would lose its only good one, and its disk would then hang.
+      const isNeeded = hypervisors.includes(at.host) && at.host !== replicaFault?.host;
+      if (isNeeded && at.model.guestsOn(replicaFault?.host ?? "").length > 0) return false;
       return !fault && !hasOneVoter && !isShutDown && guests.size > 0 && at.host !== at.terminal && allArePromised(at);
     },
     isSensible: ({ model, host }) => [...model.guests.values()].some((guest) => (guest.host ?? host) === host),
@@ -43,7 +46,7 @@ function recovery(name: string, kind: HostFault["kind"], repair: (at: Context) =
 
 async function cutPower({ site, terminal, host, model, expect }: Context): Promise<void> {
   const survivors = await promisedSurvivors(site, terminal);
-  await site.fleet.host(host).powerCut();
+  await site.host(host).powerCut();
   for (const { name } of model.guestsOn(host))
     if (survivors.includes(name) && !model.busy.has(name))
       expect(`${name} survives its host, as the status page said`, () => site.runningCopy(name) !== undefined);
@@ -54,10 +57,10 @@ function shareState(state: Model["share"]): StepKind {
     line: `share ${state ?? "normal"}`,
     weight: state ? 1.2 : 12,
     ...(!state && { isRecovery: true }),
-    applies: ({ model }) => !model.share !== !state,
+    applies: ({ model }) => model.hasShare && !model.share !== !state,
     isSensible: ({ model }) => !state || model.guests.size > 0,
     async procedure({ site, model }) {
-      site.share.set(state);
+      site.equipment.setShare(state);
       model.share = state;
     },
   };
@@ -71,15 +74,10 @@ function confirmDeath({ model, host }: Context): void {
 export const faultSteps: readonly StepKind[] = [
   hostFault("power-cut", "dead", cutPower),
   recovery("power-on", "dead", ({ site, host }) => site.boot(host)),
-  hostFault("cut-off", "cut off", ({ site, host }) =>
-    site.fleet.partition(
-      [host],
-      hostNames.filter((other) => other !== host),
-    ),
-  ),
-  recovery("reconnect", "cut off", ({ site }) => site.fleet.heal()),
-  hostFault("kill-agent", "without agent", ({ site, host }) => site.fleet.host(host).daemon("agent").kill()),
-  recovery("start-agent", "without agent", ({ site, host }) => site.fleet.host(host).start("agent")),
+  hostFault("cut-off", "cut off", ({ site, host }) => site.equipment.cutOff(host)),
+  recovery("reconnect", "cut off", ({ site }) => site.equipment.cutOff(undefined)),
+  hostFault("kill-agent", "without agent", ({ site, host }) => site.host(host).stopAgent("SIGKILL")),
+  recovery("start-agent", "without agent", ({ site, host }) => site.host(host).start("agent")),
   shareState("slow"),
   shareState("full"),
   shareState(undefined),

@@ -18,6 +18,7 @@ function newGuest(options: string, weight: number, diskMib = 4): StepKind {
     line: `new {guest} --host {hostClass} --disk ${diskMib}M${options}`,
     weight,
     hasDryRun: true,
+    applies: ({ model, pool }) => model.hasShare || pool !== undefined,
     isSensible: ({ model, guest, pool }) => isFree(model, guest) && (!pool || model.pools.has(pool)),
     mayRefuse: diskMib < 4 ? /./ : keptDisks,
     more: () => `--image ${image} --ssh-key ${keyFile} --memory 64M --cpus 1 --bridge br0 --push`,
@@ -85,9 +86,7 @@ async function install({ site, model, guest, terminal, format }: Context) {
     <os><type arch='x86_64' machine='pc'>hvm</type></os><features><acpi/></features>
     <devices><disk type='file'><driver type='${format}'/><source file='${disk.files[0]}'/><target dev='vda'/></disk></devices>
     </domain>`;
-  await site.fleet
-    .host(terminal)
-    .libvirtd.run("sh", "-ec", `echo "${xml}" | virsh define /dev/stdin; virsh start ${guest}`);
+  await site.host(terminal).run(`echo "${xml}" | virsh define /dev/stdin; virsh start ${guest}`);
   model.add(guest, { disks: new Map([["vda", disk]]) }).isUnpromised = true;
   return undefined;
 }
@@ -125,7 +124,7 @@ export const guestSteps: readonly StepKind[] = [
     line: "install {guest} {format}",
     weight: 5,
     applies: ({ model, guest }) =>
-      isFree(model, guest) && model.isCalm && model.drained.size + model.cordoned.size === 0,
+      model.hasShare && isFree(model, guest) && model.isCalm && model.drained.size + model.cordoned.size === 0,
     procedure: install,
   },
   {
@@ -167,6 +166,11 @@ export const guestSteps: readonly StepKind[] = [
     isSensible: (at) => runs(at) && !isHeld(at),
     operation: ({ guest }) => ({ kind: "retry", guest }),
   },
-  // Every disk is on the share, so the guest must still get its own data.
-  { line: "accept-data {guest} --yes", weight: 0.5, applies: isPromised, mayRefuse: /./ },
+  {
+    line: "accept-data {guest} --yes",
+    weight: 0.5,
+    // Every host has the last writes, so the guest must still get them.
+    applies: (at) => isPromised(at) && (at.model.hasShare || at.model.canMirror),
+    mayRefuse: /./,
+  },
 ];

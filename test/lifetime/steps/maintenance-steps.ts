@@ -23,7 +23,8 @@ function followPlan({ plan, model, site, expect }: Context, isExact: boolean): v
 
 function destinations({ model }: Situation, name: string): string[] {
   const guest = model.guest(name);
-  return model.held.has(name) ? [] : model.candidates(guest).filter((host) => host !== guest.host);
+  const isDestination = (host: string) => host !== guest.host && model.hasData(guest, host);
+  return model.held.has(name) ? [] : model.candidates(guest).filter(isDestination);
 }
 
 export const allArePromised = ({ model }: Situation) =>

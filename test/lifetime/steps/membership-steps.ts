@@ -3,21 +3,29 @@ import { until } from "../../support/until.ts";
 import { hostNames } from "../oracle/model.ts";
 import { isAway } from "./fault-steps.ts";
 import { allArePromised, canEmpty } from "./maintenance-steps.ts";
+import { drbdOf } from "./replica-steps.ts";
 import type { Context, Situation, StepKind } from "./step.ts";
 
 const isQuiet = (at: Situation) =>
   at.model.isCalm && at.model.held.size === 0 && !at.model.hasOneVoter && allArePromised(at);
-const isLost = (at: Situation) => isAway("dead")(at) && at.model.held.size === 0 && !at.model.fault?.wasHeld;
-const addressOf = ({ site }: Context, host: string) => `/ip4/${site.fleet.host(host).address}/tcp/7946`;
+const isLost = (at: Situation) =>
+  isAway("dead")(at) &&
+  at.model.held.size === 0 &&
+  !at.model.fault?.wasHeld &&
+  !at.model.replicaFault &&
+  !at.model.fullGroups;
+const addressOf = ({ site }: Context, host: string) => `/ip4/${site.host(host).address}/tcp/7946`;
 const others = ({ terminal }: Situation) => hostNames.filter((host) => host !== terminal);
 
 async function createToken({ site, terminal }: Context, options = ""): Promise<string> {
   return /"token": *"([^"]+)"/.exec(await site.must(terminal, `token create -o json${options}`))?.[1] ?? "none";
 }
 
-/** A drain is stored on the host's own disk. */
+/** A drain and DRBD's resource files are stored on the system disk. The disks of the pools stay. */
 function wipe({ site, model }: Context, host: string): void {
-  site.wipe(host);
+  site.host(host).wipe();
+  if (!model.hasShare && model.hypervisors.includes(host))
+    model.replicaFault = { kind: "unrepaired", ...((model.replicaFault?.host ?? host) === host && { host }) };
   model.drained.delete(host);
   for (const guest of [...model.guests.values(), ...model.deleted.values()]) guest.hasLostHome ||= guest.host === host;
 }
@@ -54,9 +62,9 @@ function markRemoved({ model, host }: Context): void {
 }
 
 async function withoutAgent({ site, host }: Context, line: string): Promise<undefined> {
-  await site.stopAgent(host);
+  await site.host(host).stopAgent("SIGTERM");
   await site.must(host, line);
-  await site.fleet.host(host).start("agent");
+  await site.host(host).start("agent");
 }
 
 export const membershipSteps: readonly StepKind[] = [
@@ -72,9 +80,9 @@ export const membershipSteps: readonly StepKind[] = [
       await site.must(terminal, `fleet remove ${host} --yes`);
       const isInformed = async () => !(await site.must(host, "fleet members -o name")).includes(host);
       await until(`${host} learns of its removal`, isInformed, 30_000, 500);
-      await site.stopAgent(host);
+      await site.host(host).stopAgent("SIGTERM");
       await site.must(host, "fleet leave --yes");
-      await site.fleet.host(host).powerCut();
+      await site.host(host).powerCut();
     },
     effect: markRemoved,
   },
@@ -88,7 +96,11 @@ export const membershipSteps: readonly StepKind[] = [
       isRecovery: true,
       applies: (at) => (kind === "dead" ? isLost(at) : isAway(kind)(at) && at.model.held.size === 0),
       async procedure(at) {
+        // A host that was removed is replaced by another machine.
+        const disks = kind === "removed" && at.model.hypervisors.includes(at.host) ? drbdOf(at) : undefined;
+        disks?.swapDisks(at.host);
         await reinstall(at, at.host, kind === "dead");
+        await disks?.createGroups(at.host);
         at.model.fault = undefined;
       },
     }),
@@ -110,7 +122,7 @@ export const membershipSteps: readonly StepKind[] = [
     weight: 0.4,
     applies: (at) => isQuiet(at) && at.model.guests.size > 0,
     async procedure(at) {
-      await Promise.all(others(at).map((host) => at.site.fleet.host(host).powerCut()));
+      await Promise.all(others(at).map((host) => at.site.host(host).powerCut()));
       await resetQuorum(at);
       for (const host of others(at)) await reinstall(at, host, true);
     },
@@ -122,7 +134,7 @@ export const membershipSteps: readonly StepKind[] = [
     applies: (at) => isQuiet(at) && at.model.guests.size > 0,
     async procedure(at) {
       await backUp(at);
-      await Promise.all(at.site.fleet.hosts.map((host) => host.powerCut()));
+      await Promise.all(at.site.equipment.hosts.map((host) => host.powerCut()));
       await restore(at, at.terminal);
       await resetQuorum(at);
       for (const host of others(at)) await restore(at, host);

@@ -1,6 +1,6 @@
 /** The commands that change policy and settings directly. */
 import { execFileSync } from "node:child_process";
-import { existsSync, globSync, writeFileSync } from "node:fs";
+import { globSync, writeFileSync } from "node:fs";
 import type { Guest, Model, Terms } from "../oracle/model.ts";
 import { type Context, isPromised, type StepKind } from "./step.ts";
 
@@ -36,7 +36,7 @@ function canRollBack(model: Model): boolean {
     model.policies.length > 1 &&
     model.busy.size + model.halfDeleted.size === 0 &&
     [...promises.keys()].every((guest) => (model.guests.get(guest.name) ?? model.deleted.get(guest.name)) === guest) &&
-    [...disksOf(promises.values())].every(({ files }) => files.every(existsSync)) &&
+    [...disksOf(promises.values())].every(({ files }) => files.every((file) => model.images.has(file))) &&
     dropped.every((guest) => guest.isRunning && !guest.mayRestart && model.isCalm && !model.held.has(guest.name))
   );
 }

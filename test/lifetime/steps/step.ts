@@ -46,7 +46,7 @@ export interface StepKind {
   readonly isRecovery?: true;
   readonly hasDryRun?: true;
   /** Returns the words that follow the line. They depend on the run, or would only clutter the sequence. */
-  more?(situation: Situation): string;
+  more?(situation: Situation & Pick<Context, "site">): string;
   /** Returns the command for `/v1/jobs`. */
   job?(situation: Situation): { readonly kind: string; readonly [field: string]: unknown };
   /** Returns the command for `/v1/operate`. */

@@ -11,6 +11,8 @@ export class Lab implements AsyncDisposable {
   /** A directory that every machine can write to, at the same path. */
   readonly directory: string;
   readonly fabric: Fabric;
+  /** Whether the directory stays after the test, for its logs. */
+  keepsDirectory = false;
   readonly #machines = new Map<HostName, Machine>();
 
   private constructor(fabric: Fabric) {
@@ -50,7 +52,7 @@ export class Lab implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([...this.#machines.values()].map((machine) => machine.powerCut()));
     await this.fabric.close();
-    rmSync(this.directory, { recursive: true, force: true });
+    if (!this.keepsDirectory) rmSync(this.directory, { recursive: true, force: true });
   }
 }
 

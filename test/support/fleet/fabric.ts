@@ -14,8 +14,8 @@ export interface Cut {
   readonly from: string;
   readonly to: string;
   readonly share?: number;
-  /** Only frames from or to this TCP or UDP port. */
-  readonly port?: number;
+  /** Only frames from or to this TCP or UDP port, or range of ports. */
+  readonly port?: number | `${number}-${number}`;
 }
 
 export class Fabric {

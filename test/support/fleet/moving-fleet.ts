@@ -84,6 +84,6 @@ export async function virshMigrate(
   await promisify(execFile)("virsh", [...ends, "--live", "--unsafe", ...more]);
 }
 
-export function agentOf({ socketPath }: FleetHost) {
+export function agentOf({ socketPath }: Pick<FleetHost, "socketPath">) {
   return agentClient({ socketPath });
 }

@@ -1,0 +1,112 @@
+/** A host with its own kernel and systemd. The test reaches its libvirt, its agent and its processes from outside. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { mkdirSync, rmSync } from "node:fs";
+import { Agent } from "node:http";
+import { type Installation, startLibvirt, startService } from "../../storage/lab/hypervisor.ts";
+import type { Lab } from "../../storage/lab/lab.ts";
+import { type Machine, quote } from "../../storage/lab/machine.ts";
+import type { Exit } from "../../support/fleet/client.ts";
+import type { Daemon } from "../../support/fleet/fleet-host.ts";
+import { addBridges, editorName, type Host } from "./equipment.ts";
+
+const [stateDirectory, libvirtSocket] = ["/run/libvirt/qemu", "/run/libvirt/libvirt-sock"];
+const relayedSockets = [libvirtSocket, "/run/berth/agent.sock"].map((path, index) => ({ path, port: 24 + index }));
+
+/** Copies the state of each QEMU below `$1/proc` when it changes. It starts no program, which would be slow here. */
+const followProcesses = `declare -A known; exec 3<> <(:)
+  while ! read -t 0.2 -u 3; do for file in ${stateDirectory}/???.pid; do
+    pid=; read -r pid <$file; [ "$pid" ] || continue
+    stat=') Z '; read -r stat </proc/$pid/stat; [[ $stat == *') '[TZ]' '* ]] && state=T || state=S
+    [ "\${known[$pid]}" ] || mkdir -p $1/proc/$pid
+    [ "\${known[$pid]}" = $state ] || echo ") $state " 1<>$1/proc/$pid/stat
+    known[$pid]=$state
+  done; done 2>/dev/null`;
+
+export class LabHost implements Host {
+  readonly name: string;
+  readonly address: string;
+  readonly root: string;
+  readonly machine: Machine;
+  readonly #lab: Lab;
+  readonly #berth: Installation;
+  readonly #attach: () => string;
+  /** Each new connection costs the machine a process. */
+  readonly #agent = new Agent({ keepAlive: true });
+  #relays: readonly ChildProcess[] = [];
+  #isReady = false;
+
+  /** @param attach returns the script that prepares the storage at a boot */
+  constructor(lab: Lab, machine: Machine, berth: Installation, attach: () => string) {
+    this.name = machine.name;
+    this.address = machine.address;
+    this.root = `${machine.directory}/root`;
+    this.machine = machine;
+    this.#lab = lab;
+    this.#berth = berth;
+    this.#attach = attach;
+  }
+
+  get isUp(): boolean {
+    return this.#isReady;
+  }
+
+  get socket(): Host["socket"] {
+    return { socketPath: `${this.root}/run/berth/agent.sock`, agent: this.#agent };
+  }
+
+  run(script: string): Promise<string> {
+    return this.machine.run(script);
+  }
+
+  async berth(line: string): Promise<Exit> {
+    const variables = `USER=ops VISUAL=${this.#lab.directory}/${editorName} XDG_CACHE_HOME=/var/lib/cache`;
+    const script = `cd /run; ${variables} berth ${line.split(" ").map(quote).join(" ")} 2>&1`;
+    return this.machine.attempt(script, { timeoutMs: 3_600_000 }).then(
+      ({ status, stdout }) => ({ code: status, output: stdout }),
+      () => ({ code: "killed", output: "" }),
+    );
+  }
+
+  async powerOn(): Promise<void> {
+    const { machine, root } = this;
+    if (!machine.isOn) await machine.boot();
+    rmSync(root, { recursive: true, force: true });
+    for (const path of [stateDirectory, "/run/berth"]) mkdirSync(root + path, { recursive: true });
+    await machine.run(`
+      mkdir -p ${stateDirectory} /var/lib/drbd /usr/lib/berth
+      mount --bind ${root}${stateDirectory} ${stateDirectory}
+      ln -sfn ${this.#berth.directory} /usr/lib/berth/current
+      modprobe tun; ${addBridges}
+      ${this.#attach()}
+      bash -c ${quote(followProcesses)} bash ${root} &
+      ${relayedSockets.map(({ path, port }) => `socat TCP-LISTEN:${port},fork,reuseaddr,nodelay UNIX:${path} &`).join("\n")}`);
+    await startLibvirt(machine, this.#berth);
+    await machine.run("mkdir -p /etc/berth/policy; echo 'power_up_wait: 0' >/etc/berth/config.yaml; sync");
+    this.#relays = relayedSockets.map(({ path, port }) => {
+      const ends = [`UNIX-LISTEN:${root}${path},fork`, `TCP:${this.address}:${port},nodelay`];
+      const relay = this.#lab.fabric.enter("unshare", "--pid", "--fork", "--kill-child", "socat", ...ends);
+      return spawn("setpriv", ["--pdeathsig=KILL", ...relay], { stdio: "ignore" });
+    });
+    this.#isReady = true;
+  }
+
+  async powerCut(): Promise<void> {
+    this.#isReady = false;
+    await this.machine.powerCut();
+    for (const relay of this.#relays) relay.kill("SIGKILL");
+    this.#agent.destroy();
+  }
+
+  wipe(): void {
+    for (const file of ["system", "hook"]) rmSync(`${this.machine.directory}/${file}`);
+  }
+
+  start(daemon: Daemon): Promise<void> {
+    return startService(this.machine, this.#berth, daemon, "Restart=no");
+  }
+
+  async stopAgent(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
+    const kill = signal === "SIGKILL" ? "systemctl kill --kill-whom=main --signal=KILL berth-agent" : "";
+    await this.machine.run(`${kill}\nsystemctl stop berth-agent`);
+  }
+}
