@@ -106,7 +106,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   lifetime: {
     sources: inPackages("agent", "claims", "cli", "dead-man", "planner", "records", "storage"),
-    suites: ["lifetime"],
+    suites: ["lifetime", "lifetime-pools"],
     gate: ["test/lifetime/fixed-sequence.system.test.ts"],
   },
   API: {

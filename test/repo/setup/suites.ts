@@ -129,6 +129,11 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["test/lifetime/*.system.test.ts"],
     needs: ["libvirt", "fuse"],
   },
+  "lifetime-pools": {
+    description: "the lifetime test on Ceph and on DRBD",
+    files: ["test/lifetime/pools/*.system.test.ts"],
+    needs: ["libvirt", "fuse", "ceph", "storage-lab"],
+  },
   manual: {
     description: "the transcripts of the operations manual, typed on systemd hosts",
     files: ["test/manual/{guests,maintenance,operations}.system.test.ts"],

@@ -42,6 +42,7 @@ const timeoutsMs: Readonly<Record<string, number>> = {
   restoreReplica: dayMs,
   removeReplica: dayMs,
   shrinkReplica: dayMs,
+  measureReplica: dayMs,
   digestReplica: dayMs,
   findRecord: 5_000,
 } satisfies Partial<Record<keyof typeof poolCalls, number>>;

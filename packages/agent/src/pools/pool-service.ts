@@ -335,7 +335,10 @@ export class PoolService implements Service {
       throw new AgentError("NOT_AUTHORISED", `${home.self} lets ${from} change none of its volumes`);
     if (call === "digestReplica" && !isPoolHost(pool, from))
       throw new AgentError("NOT_AUTHORISED", `${from} has no replica in that pool`);
-    if (["createReplica", "restoreReplica", "probeLink"].includes(call) && this.declarationOf(pool) === undefined)
+    if (
+      ["createReplica", "restoreReplica", "probeLink", "measureReplica"].includes(call) &&
+      this.declarationOf(pool) === undefined
+    )
       throw new AgentError("NOT_FOUND", `${home.self} knows no pool in the volume group ${pool.group}`);
   }
 

@@ -1,4 +1,3 @@
-import { randomBytes, randomInt } from "node:crypto";
 import { existsSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { newElement } from "@berth/domain-xml";
@@ -57,16 +56,7 @@ export class DrbdVolumes implements Volumes {
 
   /** Each host marks its replica with its own fleet. */
   async create(name: string, bytes: number, { fleet: _, ...mark }: VolumeMark, progress: Progress): Promise<void> {
-    const pool = this.#pool;
-    const surveys = await this.mirror.surveys();
-    const taken = new Set(surveys.flatMap(({ takenSlots }) => takenSlots));
-    const free = Array.from({ length: slots.count }, (_, slot) => slot).filter((slot) => !taken.has(slot));
-    if (free.length === 0) throw new AgentError("REFUSED", `all ${slots.count} ports for DRBD volumes are taken`);
-    // Each host refuses a slot that it has given away. A random one makes that rare for jobs that run at the same time.
-    const slot = free[randomInt(free.length)] ?? 0;
-    const nodes = surveys.map(({ node }, index) => ({ name: node, address: pool.hosts[index]?.address ?? "" }));
-    const secret = randomBytes(24).toString("hex");
-    const resource = { version: 1, name, pool, nodes, slot, bytes, secret, mark } as const;
+    const resource = await this.mirror.newResource(name, bytes, mark);
     // Erasing can take hours, and only then would DRBD try to connect.
     const links = await this.mirror.onEach("probeLink", resource).catch(ifOlderHost);
     if (links?.some(({ isConnected }) => isConnected) === false)

@@ -178,6 +178,15 @@ export class LocalReplicas {
     });
   }
 
+  async measureReplica(volume: ReplicaRequest<"measureReplica">): Promise<ReplicaResponse<"measureReplica">> {
+    await lvm("lvchange", "--activate=y", `${volume.pool.group}/${volume.name}-meta`);
+    // drbdmeta wants a minor that is not in use, and this one is beyond the pools' slots.
+    const minor = String(slots.firstMinor + slots.count);
+    const command = ["drbdmeta", minor, "v08", `${dataPath(volume)}-meta`, "flex-external", "show-gi"] as const;
+    const text = await runTool(command, { package: "drbd-utils", timeoutMs: 60_000 });
+    return { bytes: 512 * Number(/last agreed size: .*\((\d+) sectors\)/.exec(text)?.[1] ?? 0) };
+  }
+
   async digestReplica({ name, offset, bytes }: ReplicaRequest<"digestReplica">) {
     return { digest: await digestOf(requireResource(name), offset, bytes) };
   }

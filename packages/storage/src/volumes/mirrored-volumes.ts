@@ -1,8 +1,9 @@
 /** What only volumes with a replica on each of two hosts have. */
+import { randomBytes, randomInt } from "node:crypto";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { PoolOf } from "@berth/runtime/config/pool";
 import { deviceBytes, isInSync, replicaState } from "./drbd-device.ts";
-import type { VolumeResource } from "./drbd-resource-file.ts";
+import { slots, type VolumeResource } from "./drbd-resource-file.ts";
 import { requireResource } from "./local-replicas.ts";
 import { allocatedBytes, dataPath } from "./logical-volumes.ts";
 import type { ReplicaCall, ReplicaRequest, ReplicaResponse } from "./replica-calls.ts";
@@ -42,6 +43,36 @@ export class MirroredVolumes {
 
   surveys() {
     return this.onEach("surveyReplicas", { pool: this.#pool });
+  }
+
+  /** Chooses a port and a secret for a volume. */
+  async newResource(name: string, bytes: number, mark: VolumeResource["mark"]): Promise<VolumeResource> {
+    const [pool, surveys] = [this.#pool, await this.surveys()];
+    const taken = new Set(surveys.flatMap(({ takenSlots }) => takenSlots));
+    const free = Array.from({ length: slots.count }, (_, slot) => slot).filter((slot) => !taken.has(slot));
+    if (free.length === 0) throw new AgentError("REFUSED", `all ${slots.count} ports for DRBD volumes are taken`);
+    // Each host refuses a slot that it has given away. A random one makes that rare for jobs that run at the same time.
+    const slot = free[randomInt(free.length)] ?? 0;
+    const nodes = surveys.map(({ node }, index) => ({ name: node, address: pool.hosts[index]?.address ?? "" }));
+    return {
+      version: 1,
+      name,
+      pool,
+      nodes,
+      slot,
+      bytes,
+      secret: randomBytes(24).toString("hex"),
+      ...(mark && { mark }),
+    };
+  }
+
+  /** Describes a volume anew whose resource file neither host has. @param hosts those with a whole replica */
+  async recoverResource(name: string, hosts: readonly string[], mark: VolumeResource["mark"]): Promise<VolumeResource> {
+    const request = { pool: this.#pool, name };
+    const sizes = await Promise.all(hosts.map((host) => this.#hosts.call(host, "measureReplica", request)));
+    const bytes = Math.max(...sizes.map((each) => each.bytes));
+    if (bytes === 0) throw new AgentError("REFUSED", "its creation has never ended, so it can only be deleted");
+    return this.newResource(name, bytes, mark);
   }
 
   /** Returns DRBD's state on this host, unless both replicas are connected and up to date. */

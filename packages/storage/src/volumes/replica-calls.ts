@@ -47,6 +47,8 @@ export const replicaCalls = {
   followErasure: [named.extend({ stop: z.boolean() }), z.object({ fraction: z.number().optional() })],
   /** Frees an extension that the resource file does not state. */
   shrinkReplica: [named, nothing],
+  /** The size that DRBD's metadata states, which is 0 if the device has never had one. */
+  measureReplica: [named, z.object({ bytes: z.number() })],
   digestReplica: [
     named.extend({
       offset: z.int().min(0),

@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { volumeNameIn, writtenDisks } from "@berth/domain-xml";
 import { formatBytes, formatCount } from "@berth/model";
 import { differencesMax, differingBlocks } from "@berth/records/jobs/storage/replica-comparison";
-import { replicaToRestore } from "@berth/records/jobs/storage/replica-repair";
+import { replicaToRestore, undescribedReplicas } from "@berth/records/jobs/storage/replica-repair";
 import { needsRepair } from "@berth/records/jobs/storage/volume-steps";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { isPoolHost, type Pool } from "@berth/runtime/config/pool";
@@ -114,6 +114,25 @@ async function planRepair(
   }: { pool: Pool; name: string; mirror: Mirror; replicas: Awaited<ReturnType<Mirror["replicas"]>> },
   from: string | undefined,
 ): Promise<Repair | undefined> {
+  const undescribed = undescribedReplicas(replicas);
+  const hosts = undescribed.map(({ host }) => host);
+  if (hosts[0] !== undefined)
+    return {
+      pool,
+      name,
+      host: hosts[0],
+      bytes: 0,
+      sentences: [
+        `The resource file of ${name} is written again on ${hosts.join(" and ")}, and the data there is attached.`,
+      ],
+      async run() {
+        const described = replicas.find((each) => each.resource !== undefined)?.resource;
+        const resource = described ?? (await mirror.recoverResource(name, hosts, undescribed[0]?.mark));
+        for (const host of hosts) await mirror.restore(host, resource);
+        const other = replicas.find((each) => !undescribed.includes(each) && needsRepair(each));
+        if (other !== undefined) throw refusal(`repeat the command to restore its replica on ${other.host}`);
+      },
+    };
   const chosen = replicaToRestore(replicas, await evidenceOf(deps, name), from);
   const resource = chosen?.source.resource;
   if (chosen === undefined || resource === undefined) return undefined;
@@ -139,7 +158,11 @@ export async function verifyReplicas(deps: TaskDependencies, task: TaskOf<"verif
   const { mirror, capabilities } = volumes;
   if (mirror === undefined) throw refusal(`the pool ${task.pool} has no replicas`);
   requireHosts(deps, pool);
-  const names = (await volumes.list()).toSorted();
+  const [listed, ownerOf] = [await volumes.list(), deps.pools.ownerReader(volumes)];
+  // A volume without a resource file is another fleet's, or needs a repair.
+  const isOwn = async (name: string) => readResource(name) !== undefined || (await ownerOf(name)) === "this-fleet";
+  const own = await Promise.all(listed.map(isOwn));
+  const names = listed.filter((_, index) => own[index]).toSorted();
   const sizeOf = (name: string) => readResource(name)?.bytes ?? 0;
   const totalBytes = names.reduce((sum, name) => sum + sizeOf(name), 0);
   const what = `${formatCount(names.length, "volume")} with ${formatBytes(totalBytes)}`;

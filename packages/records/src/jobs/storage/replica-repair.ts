@@ -45,6 +45,17 @@ export function standingOf(member: HostId, { record, isLatest, config }: VolumeE
 }
 
 /**
+ * Returns the whole replicas whose hosts have lost only their description, with a system disk. They need no proof,
+ * because they are brought up as at a boot: DRBD then copies only from a replica to its own earlier state. The replica
+ * without a description may well be the current one.
+ */
+export function undescribedReplicas<Replica extends FoundReplica & { readonly resource?: unknown }>(
+  replicas: readonly Replica[],
+): readonly Replica[] {
+  return replicas.filter(({ hasData, resource }) => hasData && resource === undefined);
+}
+
+/**
  * Returns the replica that has to be restored and its source, or undefined if both are attached. Afterward the two are
  * in sync, which lets a guest start on either. So a source that may be stale needs the operator's word.
  *

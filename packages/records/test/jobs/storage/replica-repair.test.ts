@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { replicaToRestore } from "../../../src/jobs/storage/replica-repair.ts";
+import { replicaToRestore, undescribedReplicas } from "../../../src/jobs/storage/replica-repair.ts";
 
 const source = { host: "h1", hasData: true, disk: "UpToDate" };
 const blank = { host: "h2", hasData: false, disk: "down" };
@@ -73,4 +73,10 @@ test("a record that says nothing about the replicas proves nothing", () => {
 
 test("a replica whose other host is gone has no source", () => {
   expect(() => replicaToRestore([blank], evidence({}))).toThrow("no replica is complete");
+});
+
+test("only a whole replica without a description is attached without proof", () => {
+  const reinstalled = { host: "h2", hasData: true, disk: "down" };
+  const described = [source, detached].map((replica) => ({ ...replica, resource: {} }));
+  expect(undescribedReplicas([...described, blank, reinstalled])).toEqual([reinstalled]);
 });
