@@ -1,8 +1,11 @@
 /**
- * Repairs that need the operator, and the reinstallation of a server.
+ * Repairs that need the operator, and the replacement of a whole server.
  * @module-tag exclusive
  */
 import { beforeAll, expect, it } from "vitest";
+import { readSectors } from "../scenarios/lab-testbed.ts";
+import { checkData, nextWrite, settle } from "../scenarios/scenarios.ts";
+import { dataFaults } from "../scenarios/writing-guest.ts";
 import { linear, linkedHosts, soon, useMirroredSite } from "./drbd-site.ts";
 import { createImage, smallGuest } from "./manual.ts";
 
@@ -68,4 +71,39 @@ it("a reinstalled host gets every replica back, also that of a stopped guest", a
     expect(output).toContain(`${name} on h2 is created anew`);
     await untilInSync(name);
   }
+  expect(await settle(site.bed)).toBe("h1");
+});
+
+it("a running and a stopped guest leave a dead host for a pool with its replacement", async () => {
+  await site.bed.powerCut("h2");
+  await site.addMachine("h4");
+  await site.join("h4");
+  await site.sh("h4", "vgcreate vg0 /dev/mapper/sdb");
+  await expect.poll(() => site.ask("get hosts"), soon).toMatch(/^h4 +\S+ +up/m);
+  const run = await site.sh("h1", "virsh domid db");
+
+  await berth("pool add second drbd:vg0 --hosts h1=10.79.0.1,h4=10.79.0.4");
+  for (const guest of ["db", "idle"]) await berth(`set ${guest} --pool second`);
+  await checkData(site.bed, "h1");
+  expect(await site.sh("h1", "virsh domid db")).toBe(run);
+  const replicaOnH4 = (guest: string) =>
+    readSectors(site.machine("h4"), `$(ls /dev/vg0/*-${guest}-* | head -n 1)`, "iflag=direct");
+  expect(dataFaults([...site.bed.guest.acknowledged], await replicaOnH4("db"))).toEqual([]);
+  expect(new Set((await replicaOnH4("idle")).subarray(1 << 20, 2 << 20))).toEqual(new Set([1]));
+  await berth("start idle");
+  await expect.poll(() => site.sh("h1", "virsh domblklist idle"), soon).toContain(await volume("idle-"));
+});
+
+it("once the dead host is removed, its pool's volumes can be deleted", async () => {
+  const kept = (await site.sh("h4", "ls /dev/drbd/by-res")).split("\n");
+  const old = (await volumesOnH1()).filter((name) => !kept.includes(name));
+  expect(old).toHaveLength(3);
+  expect(await failing(`pool delete-volume main ${old[0]} --yes`)).toContain("h2");
+  await berth("fleet remove h2 --yes --force --reason dead --operator ops");
+  for (const name of old) await berth(`pool delete-volume main ${name} --yes`);
+  await berth("pool remove main");
+  expect(await volumesOnH1()).toEqual(kept);
+  expect((await site.sh("h1", "lvs --noheadings vg0")).split("\n")).toHaveLength(2 * kept.length);
+  await expect.poll(() => site.ask("status"), soon).not.toMatch(/h2|degraded/);
+  await nextWrite(site.bed, "h1");
 });
