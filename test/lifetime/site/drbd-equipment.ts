@@ -61,11 +61,7 @@ export class DrbdEquipment implements Equipment {
     await makeFleet(plans, { fleet: "e2e", profile: profiles.standard });
     for (const index of poolNames.keys()) writeFileSync(`${this.folder}/foreign${index}`, guestImage(1 + index));
     this.hosts = machines.map((each) => new LabHost(this.#lab, each, berth, () => this.#attachment(each.name)));
-    const install = async (host: LabHost) => {
-      await host.run(`cp -a ${host.machine.directory}/state /var/lib/berth`);
-      await host.powerOn();
-    };
-    await Promise.all(this.hosts.map(install));
+    await Promise.all(this.hosts.map((host) => host.powerOn()));
     await Promise.all(this.#model.hypervisors.map((name) => this.createGroups(name)));
   }
 

@@ -5,11 +5,12 @@ import { Agent } from "node:http";
 import { type Installation, startLibvirt, startService } from "../../storage/lab/hypervisor.ts";
 import type { Lab } from "../../storage/lab/lab.ts";
 import { type Machine, quote } from "../../storage/lab/machine.ts";
-import type { Exit } from "../../support/fleet/client.ts";
+import { Client, type Exit } from "../../support/fleet/client.ts";
 import type { Daemon } from "../../support/fleet/fleet-host.ts";
 import { addBridges, editorName, type Host } from "./equipment.ts";
 
 const [stateDirectory, libvirtSocket] = ["/run/libvirt/qemu", "/run/libvirt/libvirt-sock"];
+const needsMachine = /^(?:fleet (?:join|leave|backup|restore|address)|keys rotate|maintain|converge)\b/;
 const relayedSockets = [libvirtSocket, "/run/berth/agent.sock"].map((path, index) => ({ path, port: 24 + index }));
 
 /** Copies the state of each QEMU below `$1/proc` when it changes. It starts no program, which would be slow here. */
@@ -26,6 +27,7 @@ export class LabHost implements Host {
   readonly name: string;
   readonly address: string;
   readonly root: string;
+  readonly stateDir: string;
   readonly machine: Machine;
   readonly #lab: Lab;
   readonly #berth: Installation;
@@ -33,6 +35,7 @@ export class LabHost implements Host {
   /** Each new connection costs the machine a process. */
   readonly #agent = new Agent({ keepAlive: true });
   #relays: readonly ChildProcess[] = [];
+  #client: Client | undefined;
   #isReady = false;
 
   /** @param attach returns the script that prepares the storage at a boot */
@@ -40,6 +43,7 @@ export class LabHost implements Host {
     this.name = machine.name;
     this.address = machine.address;
     this.root = `${machine.directory}/root`;
+    this.stateDir = `${machine.directory}/state`;
     this.machine = machine;
     this.#lab = lab;
     this.#berth = berth;
@@ -58,9 +62,20 @@ export class LabHost implements Host {
     return this.machine.run(script);
   }
 
+  /** A command that needs only the agent and the state directory runs outside the machine, which is much faster. */
   async berth(line: string): Promise<Exit> {
-    const variables = `USER=ops VISUAL=${this.#lab.directory}/${editorName} XDG_CACHE_HOME=/var/lib/cache`;
-    const script = `cd /run; ${variables} berth ${line.split(" ").map(quote).join(" ")} 2>&1`;
+    if (!needsMachine.test(line)) {
+      const inside = (...command: string[]) =>
+        ["unshare", "--uts", "sh", "-c", `hostname ${this.name}; exec "$@"`, "sh", ...command] as const;
+      this.#client ??= new Client({ libvirtd: { inside } }, undefined, {
+        USER: "ops",
+        VISUAL: `${this.#lab.directory}/${editorName}`,
+        BERTH_SOCKET: this.socket.socketPath,
+        BERTH_STATE_DIR: this.stateDir,
+      });
+      return this.#client.run(line);
+    }
+    const script = `cd /run; USER=ops XDG_CACHE_HOME=/var/lib/cache berth ${line.split(" ").map(quote).join(" ")} 2>&1`;
     return this.machine.attempt(script, { timeoutMs: 3_600_000 }).then(
       ({ status, stdout }) => ({ code: status, output: stdout }),
       () => ({ code: "killed", output: "" }),
@@ -73,7 +88,9 @@ export class LabHost implements Host {
     rmSync(root, { recursive: true, force: true });
     for (const path of [stateDirectory, "/run/berth"]) mkdirSync(root + path, { recursive: true });
     await machine.run(`
-      mkdir -p ${stateDirectory} /var/lib/drbd /usr/lib/berth
+      mkdir -p -m 700 ${this.stateDir}
+      mkdir -p ${stateDirectory} /var/lib/drbd /usr/lib/berth /var/lib/berth
+      mount --bind ${this.stateDir} /var/lib/berth
       mount --bind ${root}${stateDirectory} ${stateDirectory}
       ln -sfn ${this.#berth.directory} /usr/lib/berth/current
       modprobe tun; ${addBridges}
@@ -95,10 +112,12 @@ export class LabHost implements Host {
     await this.machine.powerCut();
     for (const relay of this.#relays) relay.kill("SIGKILL");
     this.#agent.destroy();
+    this.#client?.close();
+    this.#client = undefined;
   }
 
   wipe(): void {
-    for (const file of ["system", "hook"]) rmSync(`${this.machine.directory}/${file}`);
+    for (const file of ["system", "hook", "state"]) rmSync(`${this.machine.directory}/${file}`, { recursive: true });
   }
 
   start(daemon: Daemon): Promise<void> {

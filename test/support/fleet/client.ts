@@ -2,11 +2,14 @@ import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { createInterface } from "node:readline";
-import type { FleetHost } from "./fleet-host.ts";
 
 export interface Exit {
   readonly code: number | "killed" | "crashed";
   readonly output: string;
+}
+
+interface Machine {
+  readonly libvirtd: { inside(command: string, ...args: readonly string[]): readonly [string, ...string[]] };
 }
 
 /** An operator's terminal on one host. It ends with the host. */
@@ -16,7 +19,7 @@ export class Client {
   isUsable = true;
 
   /** @param checkout provides the commands. The default is this checkout. */
-  constructor(host: FleetHost, checkout = `${import.meta.dirname}/../../..`, variables: NodeJS.ProcessEnv = {}) {
+  constructor(host: Machine, checkout = `${import.meta.dirname}/../../..`, variables: NodeJS.ProcessEnv = {}) {
     const [file, ...args] = host.libvirtd.inside(
       process.execPath,
       `${import.meta.dirname}/client-process.ts`,
@@ -39,6 +42,10 @@ export class Client {
     return new Promise((resolve) => {
       this.#entry.stdin.write(`${JSON.stringify({ id: this.#pending.push(resolve) - 1, line })}\n`);
     });
+  }
+
+  close(): void {
+    this.#entry.kill("SIGKILL");
   }
 
   signal(name: NodeJS.Signals): void {
