@@ -72,6 +72,7 @@ it("a reinstalled host gets every replica back, also that of a stopped guest", a
     await untilInSync(name);
   }
   expect(await settle(site.bed)).toBe("h1");
+  expect(await berth("pool verify main")).toContain("are equal");
 });
 
 it("a running and a stopped guest leave a dead host for a pool with its replacement", async () => {

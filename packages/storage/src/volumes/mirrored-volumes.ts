@@ -103,9 +103,8 @@ export class MirroredVolumes {
     await this.#hosts.call(host, "restoreReplica", resource);
   }
 
-  async isEqual(name: string, offset: number, bytes: number): Promise<boolean> {
-    const [one, other] = await this.onEach("digestReplica", { pool: this.#pool, name, offset, bytes });
-    return one?.digest === other?.digest;
+  async digests(name: string, offset: number, bytes: number): Promise<readonly string[]> {
+    return (await this.onEach("digestReplica", { pool: this.#pool, name, offset, bytes })).map(({ digest }) => digest);
   }
 
   /**

@@ -166,24 +166,28 @@ export async function verifyReplicas(deps: TaskDependencies, task: TaskOf<"verif
   const sizeOf = (name: string) => readResource(name)?.bytes ?? 0;
   const totalBytes = names.reduce((sum, name) => sum + sizeOf(name), 0);
   const what = `${formatCount(names.length, "volume")} with ${formatBytes(totalBytes)}`;
+  let busyBlocks = 0;
   return {
     sentences: [`Both hosts read ${what}. Guests keep running, and nothing is changed.`],
     intent: noVolumes,
     async run({ signal, onProgress, warn }) {
       let [doneBytes, problems] = [0, 0];
       const compare = async (name: string): Promise<string | undefined> => {
-        const isEqual = async (offset: number, bytes: number) => {
+        const digests = async (offset: number, bytes: number) => {
           const why = mirror.whyNotInSync(name);
           if (why !== undefined) throw refusal(why);
           const pace = delay((1000 * bytes) / (capabilities.bytesPerSecond ?? Number.POSITIVE_INFINITY), undefined, {
             signal,
           });
-          return (await Promise.all([mirror.isEqual(name, offset, bytes), pace]))[0];
+          return (await Promise.all([mirror.digests(name, offset, bytes), pace]))[0];
         };
         const offsets = await promiseOf(
           differingBlocks(
             {
-              isEqual: (offset, bytes) => taskOf(() => isEqual(offset, bytes)),
+              digests: (offset, bytes) => taskOf(() => digests(offset, bytes)),
+              onBusy: () => {
+                busyBlocks += 1;
+              },
               onProgress: (bytes) => onProgress((doneBytes + bytes) / totalBytes, "comparing"),
             },
             (readResource(name) ?? { bytes: 1 }).bytes,
@@ -208,6 +212,8 @@ export async function verifyReplicas(deps: TaskDependencies, task: TaskOf<"verif
           `${problems} of ${formatCount(names.length, "volume")} could not be shown to be equal; see "Compare the replicas" in docs/pools.md`,
         );
     },
-    results: () => [`The replicas of ${what} are equal.`],
+    results: () => [
+      `The replicas of ${what} are equal${busyBlocks === 0 ? "" : `, except that ${busyBlocks} MiB could not be compared because guests kept writing there`}.`,
+    ],
   };
 }

@@ -5,8 +5,10 @@
 import type { Task } from "../../task.ts";
 
 export interface ComparisonPorts {
-  /** Reads the range on both hosts now. */
-  isEqual(offset: number, bytes: number): Task<boolean>;
+  /** Reads the range on both hosts now, although not at the same instant. */
+  digests(offset: number, bytes: number): Task<readonly string[]>;
+  /** Receives a block that the guest writes so often that its replicas cannot be compared. */
+  onBusy(offset: number): void;
   onProgress(comparedBytes: number): void;
 }
 
@@ -21,9 +23,14 @@ export const differencesMax = 20;
 export function* differingBlocks(ports: ComparisonPorts, volumeBytes: number): Task<readonly number[]> {
   const found: number[] = [];
   function* compare(offset: number, bytes: number): Task {
-    for (let left = bytes > blockBytes ? 1 : readings; left > 0; left -= 1)
-      if (found.length >= differencesMax || (yield* ports.isEqual(offset, bytes))) return;
-    if (bytes <= blockBytes) return void found.push(offset);
+    const seen = new Set<string>();
+    for (let left = bytes > blockBytes ? 1 : readings; left > 0; left -= 1) {
+      if (found.length >= differencesMax) return;
+      const [one, other] = yield* ports.digests(offset, bytes);
+      if (one === other) return;
+      seen.add(`${one} ${other}`);
+    }
+    if (bytes <= blockBytes) return void (seen.size > 1 ? ports.onBusy(offset) : found.push(offset));
     const half = Math.ceil(bytes / 2 / blockBytes) * blockBytes;
     yield* compare(offset, half);
     yield* compare(offset + half, bytes - half);
