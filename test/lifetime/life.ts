@@ -141,7 +141,7 @@ export class Life {
       const hasEnded = seen.exit !== undefined && !(seen.job && isOpen(seen.job));
       return (hasEnded || (seen.job !== undefined && performance.now() > leaveMs)) && seen;
     };
-    return until("the command ends or has a job", probe, 2 * timeoutMs, 200 * equipment.slowness);
+    return until("the command ends or has a job", probe, 2 * timeoutMs, equipment.pollMs);
   }
 
   #comparePlan(step: Step, plan: string, created: readonly string[], deleted: readonly string[]): void {
@@ -207,7 +207,11 @@ export class Life {
     });
   }
 
-  async #eventually(what: string, probe: () => Promise<readonly string[]>, everyMs = 200): Promise<void> {
+  async #eventually(
+    what: string,
+    probe: () => Promise<readonly string[]>,
+    everyMs = this.#site.equipment.pollMs,
+  ): Promise<void> {
     let awaited: readonly string[] = [];
     const isReached = async () => {
       const before = awaited.join("; ");
@@ -215,9 +219,7 @@ export class Life {
       if (awaited.join("; ") !== before) this.#site.log(`Awaited: ${awaited.join("; ") || "nothing"}`);
       return awaited.length === 0;
     };
-    await until(what, isReached, this.#site.timeoutMs, everyMs * this.#site.equipment.slowness, () =>
-      awaited.join("; "),
-    );
+    await until(what, isReached, this.#site.timeoutMs, everyMs, () => awaited.join("; "));
   }
 
   /** Call this once all conditions have ended. */

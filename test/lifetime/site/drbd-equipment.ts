@@ -24,6 +24,7 @@ const forEachPool = (script: (pool: string, index: number) => string) => poolNam
 export class DrbdEquipment implements Equipment {
   readonly folder: string;
   readonly slowness = 3;
+  readonly pollMs = 1_000;
   hosts: readonly LabHost[] = [];
   readonly #lab: Lab;
   readonly #model: Model;

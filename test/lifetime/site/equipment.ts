@@ -30,6 +30,8 @@ export interface Equipment extends Images, AsyncDisposable {
   readonly hosts: readonly Host[];
   /** How many times as long as on a private host the test waits. */
   readonly slowness: number;
+  /** The pause between two questions to an agent. */
+  readonly pollMs: number;
   /** Returns the words that follow `berth pool add POOL`. */
   poolSource(pool: string): string;
   /** Separates one host from the others, or none. */

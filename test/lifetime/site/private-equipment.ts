@@ -13,6 +13,7 @@ export class PrivateEquipment implements Equipment {
   readonly folder: string;
   readonly hosts: readonly PrivateHost[];
   readonly slowness = 1;
+  readonly pollMs = 200;
   readonly #fleet: Fleet;
   readonly #share: Share;
   readonly #stack = new AsyncDisposableStack();
