@@ -106,8 +106,12 @@ export class Site {
       method: body ? "POST" : "GET",
       signal: AbortSignal.timeout(120_000),
     };
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      request(options, resolve).on("error", reject).end(JSON.stringify(body));
+    const response = await new Promise<IncomingMessage>(function send(resolve, reject) {
+      const sent = request(options, resolve).end(JSON.stringify(body));
+      // The agent closes an idle connection without reading a request that arrives at that moment.
+      const wasIdle = ({ code }: NodeJS.ErrnoException) =>
+        sent.reusedSocket && ["ECONNRESET", "EPIPE"].includes(code ?? "");
+      sent.on("error", (error) => (wasIdle(error) ? send(resolve, reject) : reject(error)));
     });
     const [{ statusCode = 500 }, output] = [response, await text(response)];
     if (body) this.log(`${host}# POST ${path} ${JSON.stringify(body)}\n${output} [${statusCode}]`);
