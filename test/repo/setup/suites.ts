@@ -283,6 +283,6 @@ export function requireSuites(names: readonly string[], command: string): void {
 
 export function suiteList(listed: typeof selectors): string {
   return Object.entries(listed)
-    .map(([name, { description }]) => `  ${name.padEnd(14)}${description}`)
+    .map(([name, { description }]) => `  ${name.padEnd(14)} ${description}`)
     .join("\n");
 }

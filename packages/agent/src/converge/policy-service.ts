@@ -269,7 +269,11 @@ export class PolicyService implements Service {
 
   #sources(): DefinitionSources {
     const { config, records } = this.#deps;
-    return { volumeDir: config.volumeDir, recordedXml: (guest) => records.get(guest)?.xml };
+    const recordedXml = (guest: string) => {
+      const record = records.get(guest);
+      return record?.extension?.off === "deleted" ? undefined : record?.xml;
+    };
+    return { volumeDir: config.volumeDir, recordedXml };
   }
 
   #context(): StartResourcesContext {

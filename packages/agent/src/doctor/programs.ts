@@ -43,7 +43,7 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
     neededBy: "/run/systemd/system",
   },
   xorriso: { programs: "xorriso", relation: "Recommends", neededBy: seedDirectory, alternative: "genisoimage" },
-  "ceph-common": { programs: "ceph rbd", relation: "Suggests" },
+  "ceph-common": { programs: "ceph rados rbd", relation: "Suggests" },
   curl: { programs: "curl", relation: "Suggests", neededBy: "/proc/drbd" },
   dmsetup: { programs: "dmsetup", relation: "Suggests" },
   "drbd-utils": { programs: "drbdadm drbdmeta drbdsetup", relation: "Suggests", neededBy: "/proc/drbd" },

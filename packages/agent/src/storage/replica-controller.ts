@@ -13,7 +13,7 @@ import { type ReplicaDependencies, replicaPorts } from "./replica-ports.ts";
 interface Dependencies extends ReplicaDependencies {
   readonly policy: Pick<HostContext["policy"], "promises" | "modeOf" | "inForce">;
   readonly recorder: Pick<StateRecorder, "amendReplicas">;
-  readonly startCheck: Pick<StartCheck, "waiver" | "enforce">;
+  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "enforce">;
 }
 
 /** Connects the replica keeper to the agent. */

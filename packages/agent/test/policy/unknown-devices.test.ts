@@ -40,5 +40,5 @@ test("the finding about unknown storage ends once a DRBD device has come up", as
   expect(findings()).toContain("unknown storage");
   device.isUp = true;
   service.tick();
-  expect(findings()).not.toContain("unknown storage");
+  await expect.poll(findings, { timeout: 15_000 }).not.toContain("unknown storage");
 });

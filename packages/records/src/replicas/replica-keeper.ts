@@ -18,6 +18,7 @@ import { reasonOf } from "@berth/model/reason-of";
 import type { BasePorts } from "../ports.ts";
 import { Refusal } from "../refusal.ts";
 import type { Acquire } from "../start/start-check.ts";
+import type { StateRecord } from "../state-record.ts";
 import { all, attempt, immediately, run, sleep, type Task, type Timers } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import type { ObservedPair, ObservedPairs, ReplicaPorts, ReplicatedDisk } from "./replica-ports.ts";
@@ -34,6 +35,8 @@ export interface ReplicaKeeperPorts<Disk> extends ReplicaPorts<Disk>, Timers, Pi
     ): Task;
   };
   readonly startCheck: {
+    /** Undefined if the record belongs to an earlier guest of that name. */
+    recordOf(guest: GuestId): StateRecord | undefined;
     waiver(guest: GuestId): string | undefined;
     /** Throws unless the obstacle is absent or waived. */
     enforce(guest: GuestId, verdict: { readonly obstacle: string | undefined }): void;
@@ -126,8 +129,9 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
   }
 
   *#obstacle(guest: GuestId): Task<string | undefined> {
-    const { records, storage, startCheck } = this.#ports;
-    const record = records.get(guest);
+    const { storage, startCheck } = this.#ports;
+    // The replicas of an earlier guest of this name are no obstacle. A start checks those that it is about to use.
+    const record = startCheck.recordOf(guest);
     if (record === undefined || startCheck.waiver(guest) !== undefined) return undefined;
     const resources = resourcesFor(record.xml, record.replicas ?? []);
     const isQuorum = this.#ports.modeOf(guest) === "quorum";

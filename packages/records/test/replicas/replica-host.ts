@@ -34,6 +34,7 @@ export function replicaHost(pair?: Partial<RecordedReplicas>) {
     readings: new Map([["r", alone]]),
     active: new Set<string>(),
     promised: new Set(["db"]),
+    isDeleted: false,
     isPolled: true,
     mode: "quorum" as Mode,
     hasLease: true,
@@ -113,6 +114,7 @@ export function replicaHost(pair?: Partial<RecordedReplicas>) {
     activeGuests: () => (state.isPolled ? [...state.active] : undefined),
     recorder: { amendReplicas: (guest, find, keeps) => queues.inTurn(guest, amend(guest, find, keeps)) },
     startCheck: {
+      recordOf: (guest) => (state.isDeleted ? undefined : records.get(guest)),
       waiver: () => state.waiver,
       enforce(_guest, { obstacle }) {
         if (obstacle !== undefined && state.waiver === undefined) throw new Refusal(obstacle);

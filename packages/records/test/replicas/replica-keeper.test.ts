@@ -414,6 +414,13 @@ describe("readiness", () => {
     expect(host.state.reads).toBe(0);
   });
 
+  test("ignores the replicas of an earlier guest of the same name, which a start on them does not", () => {
+    const host = replicaHost({ only: "h1" });
+    host.state.isDeleted = true;
+    expect(host.obstacle()).toBeUndefined();
+    expect(() => host.finish(host.start())).toThrow(outOfDate);
+  });
+
   test("names a stale replica until it is in sync, even if the tool fails", () => {
     const host = replicaHost({ only: "h1" });
     expect(host.obstacle()).toBe(outOfDate);

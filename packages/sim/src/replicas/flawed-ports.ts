@@ -15,6 +15,7 @@ export function flawedKeeperPorts(ports: KeeperPorts, flaws: LoopFlaws): Partial
     // The keeper needs no proof of a start that it believes waived. The start check still refuses known obstacles.
     ...(flaws.trustsSecondary === true && {
       startCheck: {
+        recordOf: (guest) => ports.startCheck.recordOf(guest),
         waiver: () => "it appears to be in sync",
         enforce: (guest, verdict) => ports.startCheck.enforce(guest, verdict),
       },
