@@ -3,7 +3,7 @@ import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { volumeName } from "../oracle/disks.ts";
 import { type Disk, filesOf, type Terms } from "../oracle/model.ts";
 import { foreignVolume } from "../site/share.ts";
-import { type Context, isHeld, isPromised, runs, type Situation, type StepKind } from "./step.ts";
+import { type Context, hasPlaceForDisks, isHeld, isPromised, runs, type Situation, type StepKind } from "./step.ts";
 
 const termsOf = ({ model, guest }: Situation) => model.guest(guest).terms;
 const snapshotsOf = ({ model, guest }: Situation) => model.guest(guest).snapshots;
@@ -37,7 +37,7 @@ function attachNew(options: string): StepKind {
     ...ofGuest,
     line: `attach {guest} --disk 4M${options}`,
     weight: 2,
-    applies: hasFreeTarget,
+    applies: (at) => hasFreeTarget(at) && (at.pool !== undefined || hasPlaceForDisks(at)),
     job: ({ guest, pool }) => ({ kind: "attach", guest, device: { kind: "disk", size_mib: 4, pool } }),
     effect: (at) => addDisk(at, { writes: new Set(), files: [] }),
   };

@@ -5,7 +5,7 @@ import { templateWrite } from "../oracle/disks.ts";
 import type { Model } from "../oracle/model.ts";
 import { runOf } from "../oracle/processes.ts";
 import { createImage } from "../site/share.ts";
-import { type Context, isHeld, isPromised, runs, type Situation, type StepKind } from "./step.ts";
+import { type Context, hasPlaceForDisks, isHeld, isPromised, runs, type Situation, type StepKind } from "./step.ts";
 
 const [image, keyFile] = [`${nasPath}/template.qcow2`, `${nasPath}/key.pub`];
 const isFree = (model: Model, name: string) =>
@@ -37,7 +37,7 @@ function cloneGuest(options: string, weight: number): StepKind {
     line: `clone {guest} {clone} --host any${options}`,
     weight,
     hasDryRun: true,
-    applies: isPromised,
+    applies: (at) => isPromised(at) && (at.pool !== undefined || hasPlaceForDisks(at)),
     isSensible: ({ model, clone, pool }) => isFree(model, clone) && (!pool || model.pools.has(pool)),
     mayRefuse: keptDisks,
     job: ({ guest, clone, pool }) => ({ kind: "clone", guest, name: clone, host_class: "any", down: isDown, pool }),

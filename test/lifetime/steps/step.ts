@@ -108,3 +108,5 @@ export function isSensible(step: Step, model: Model): boolean {
 export const isPromised = ({ model, guest }: Situation) => model.guests.has(guest) && !model.guest(guest).isUnpromised;
 export const runs = (at: Situation) => isPromised(at) && at.model.guest(at.guest).isRunning;
 export const isHeld = ({ model, guest }: Situation) => model.held.has(guest);
+/** A disk without `--pool` goes to its sibling's pool. If that was removed, and there is no share, it would be local. */
+export const hasPlaceForDisks = ({ model }: Situation) => model.hasShare || model.pools.size === poolNames.length;

@@ -12,6 +12,7 @@ import {
 } from "@berth/domain-xml";
 import { formatBytes } from "@berth/model";
 import { imageFiles, runTool } from "@berth/storage";
+import { isSharedPath } from "../../policy/shared-path.ts";
 import { imageDirectory } from "./disk-tasks.ts";
 import { requireSpace, withinReserve } from "./free-space.ts";
 import { withFrozenFileSystems } from "./freeze.ts";
@@ -61,8 +62,12 @@ export async function cloneGuest(subject: DiskGuest, task: TaskOf<"clone">): Pro
   );
   const variables = found.find(({ status }) => status.is !== "missing")?.path;
   const paths = [...copies.map(({ to }) => to), ...(variables === undefined ? [] : [nvram])];
+  const becomesLocal = disks.every(({ shared }) => shared) && copies.some(({ to }) => !isSharedPath(to));
   const planned: PlannedTask = {
     sentences: [
+      ...(becomesLocal
+        ? [`warning: ${name} gets a local disk, so it cannot fail over as ${guest} can; use --pool.`]
+        : []),
       ...new Set(volumes.flatMap(({ pool }) => hostsSentence(deps, name, pool))),
       ...places.map(({ target, to, bytes }) => `The disk ${target} is copied to ${to}, about ${formatBytes(bytes)}.`),
       ...(running ? [`${guest} keeps running. The copy shows its disks at one moment, as after a power cut.`] : []),
