@@ -5,7 +5,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { agentClient } from "@berth/agent/api/client";
-import { beforeAll, expect, it } from "vitest";
+import { beforeAll, expect, it, vi } from "vitest";
 import { resourceSchema, resourceText, slots } from "../../../packages/storage/src/volumes/drbd-resource-file.ts";
 import { checkData, nextWrite, settle, timeFailover } from "../scenarios/scenarios.ts";
 import { type Host, hostNames } from "../scenarios/writing-guest.ts";
@@ -23,8 +23,9 @@ const copies = Array.from(
 
 const countOn = async (host: Host, state: string) =>
   Number(await site.sh(host, `grep -c '${state}' /proc/drbd || true`));
-const untilAllInSync = (expected = count) =>
-  expect.poll(() => countOn("h1", "cs:Connected .*UpToDate/UpToDate"), patiently).toBe(expected);
+const untilCount = (state: string, expected: number) =>
+  vi.waitFor(async () => expect(await countOn("h1", state)).toBe(expected), patiently);
+const untilAllInSync = (expected = count) => untilCount("cs:Connected .*UpToDate/UpToDate", expected);
 
 async function timed(what: string, work: () => Promise<unknown>): Promise<void> {
   const beganMs = performance.now();
@@ -54,7 +55,7 @@ async function addCopies(): Promise<void> {
       drbdmeta --force 999 v08 /dev/vg0/$name-meta flex-external create-md
     done`);
   await site.onBoth(`cp ${directory}/*.res /run/tmp; cp /run/tmp/*.res /etc/drbd.d; sync`);
-  await expect.poll(() => countOn("h1", "cs:Connected"), patiently).toBe(count - 1);
+  await untilCount("cs:Connected", count - 1);
   const minors = resources.map(({ slot }) => slots.firstMinor + slot);
   await site.sh("h1", `for minor in ${minors.join(" ")}; do drbdsetup new-current-uuid $minor --clear-bitmap; done`);
 }
@@ -85,7 +86,6 @@ it("status names every volume of a dead disk, and one command restores them", as
   await site.breakDisk("h1", "sdb");
   await timed("unmapping", () => expect.poll(() => site.sh("h1", "ls /dev"), patiently).not.toMatch(/^vg0$/m));
   await expect.poll(() => ask("status"), soon).toContain(`0 of ${count} DRBD resources in sync`);
-  console.log(await ask("status"));
   const { items } = await agentClient({ socketPath: site.bed.socketOf("h1") }).status();
   expect(items[0]?.replication?.filter(({ state }) => state === "degraded")).toHaveLength(count);
   await site.sh("h1", "vgcreate vg0 /dev/mapper/sdc");
