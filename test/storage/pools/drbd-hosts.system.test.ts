@@ -110,7 +110,7 @@ it("once the dead host is removed, its pool's volumes can be deleted", async () 
 });
 
 it("a clone warns that its disk would be local once the pool of its original is removed", async () => {
-  const plan = () => berth("clone db copy --dry-run");
+  const plan = () => berth("clone idle copy --dry-run");
   expect(await plan()).not.toContain("local disk");
   await berth("pool remove second");
   await expect.poll(plan, soon).toContain("copy gets a local disk, so it cannot fail over");
