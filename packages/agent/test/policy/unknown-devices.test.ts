@@ -2,14 +2,19 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
-import { expect, test, vi } from "vitest";
+import { afterAll, expect, test, vi } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { PolicyService } from "../../src/converge/policy-service.ts";
 import { HostHypervisors } from "../../src/guests/host-hypervisors.ts";
 import { hostContext } from "../core/host-context.ts";
 import { fleetPolicy } from "./fleet-policy.ts";
 
-const device = vi.hoisted(() => ({ isUp: false }));
+// Unit test files share their modules, and the mock reaches only those that are loaded after it.
+const device = vi.hoisted(() => {
+  vi.resetModules();
+  return { isUp: false };
+});
+afterAll(() => void vi.resetModules());
 
 vi.mock("../../../storage/src/block-device.ts", async (original) => ({
   ...(await original<object>()),

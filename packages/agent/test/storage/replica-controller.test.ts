@@ -73,6 +73,7 @@ async function h2(pair: Partial<RecordedReplicas> | undefined) {
       },
     },
     startCheck: {
+      recordOf: (guest: string) => records.get(guest),
       waiver: () => state.waiver || undefined,
       enforce(_guest: string, { obstacle }: { obstacle?: string }) {
         if (obstacle !== undefined && state.waiver === "") throw new AgentError("REFUSED", obstacle);
