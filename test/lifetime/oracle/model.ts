@@ -137,6 +137,8 @@ export class Model {
   hasData(guest: Guest, host: string): boolean {
     const { replicaFault } = this;
     if (replicaFault === undefined) return true;
+    // Only a run records which replica is current.
+    if (guest.host === undefined) return false;
     return replicaFault.kind === "broken link" ? host === guest.host : ![undefined, host].includes(replicaFault.host);
   }
 

@@ -106,7 +106,8 @@ export const replicaSteps: readonly StepKind[] = [
       model.replicaFault?.kind === "unrepaired" && !model.fault && model.pools.size === poolNames.length,
     procedure: repairPools,
   },
-  fault("break-link", "broken link", (at) => drbdOf(at)?.setLink("broken")),
+  // The link is mended sooner than a disk is replaced, so it breaks more often.
+  { ...fault("break-link", "broken link", (at) => drbdOf(at)?.setLink("broken")), weight: 9 },
   recovery("mend-link", "broken link", (at) => drbdOf(at)?.setLink("working")),
   {
     line: "fill-groups {host}",
