@@ -69,6 +69,7 @@ export class VolumeReconciler implements Service {
   readonly #logged = new Map<string, string>();
   /** By volume. Searching all promises is slow, so the result lasts until a policy or a record changes. */
   readonly #guests = new Map<string, GuestId | undefined>();
+  #known: readonly VolumeResource[] = [];
   #running: Promise<void> | undefined;
   #probing: Promise<void> | undefined;
   #probe = { turn: 0, dueMs: 0, readsAll: false };
@@ -83,6 +84,7 @@ export class VolumeReconciler implements Service {
 
   tick(): void {
     const resources = this.#resources();
+    this.#known = resources;
     for (const name of this.#notes.keys())
       if (!resources.some((each) => each.name === name)) {
         this.#notes.delete(name);
@@ -104,14 +106,17 @@ export class VolumeReconciler implements Service {
   }
 
   watched(): readonly WatchedVolume[] {
-    return this.#resources().flatMap((resource) => {
+    const present = this.#known.length === 0 ? [] : this.#deps.pools.replicas.names;
+    return this.#known.flatMap((resource) => {
       const { name } = resource;
-      if (this.#jobsOn(name, undefined)) return [];
+      if (!present.includes(name) || this.#jobsOn(name, undefined)) return [];
       const { problem = "", hasReadError } = this.#notesOf(name);
-      const whyDown = replicaState(resource) === "" ? `down${problem && `: ${problem}`}` : undefined;
+      const state = replicaState(resource);
+      const whyDown = state === "" ? `down${problem && `: ${problem}`}` : undefined;
       return {
         guest: this.#guestOf(name) ?? name,
         resource: name,
+        state,
         problem: whyDown ?? (hasReadError ? "its disk cannot be read" : undefined),
       };
     });

@@ -20,10 +20,14 @@ interface Dependencies extends Pick<HostContext, "clock" | "network" | "domains"
 export interface WatchedVolume extends Pick<ReplicaReport, "guest" | "resource"> {
   /** What DRBD's state does not show. */
   readonly problem: string | undefined;
+  /** DRBD's one-line state, which is much cheaper to read than a report. */
+  readonly state: string;
 }
 
 /** Slightly above the replica controller's poll interval, so that status needs no extra tool runs. */
 const maxAgeMs = 3_000;
+/** The report of a volume whose state has not changed may still depend on its configuration. */
+const steadyAgeMs = 60_000;
 /** Limits that keep a notice within its maximum size. */
 const limits = { reports: 400, chars: 500 };
 
@@ -34,6 +38,8 @@ export class ReplicationMonitor implements Service {
   volumes: { watched(): readonly WatchedVolume[] } = { watched: () => [] };
   readonly #deps: Dependencies;
   readonly #replicated: ReplicatedValue<"replication">;
+  readonly #readings = new Map<string, { readonly pairs: ReplicaPairs; readonly atMs: number }>();
+  #states: ReadonlyMap<string, string> = new Map();
   #notice: NoticeOf<"replication"> | undefined;
   #isReading = false;
 
@@ -71,14 +77,20 @@ export class ReplicationMonitor implements Service {
     const active = domains.activeGuests();
     for (const guest of [...replicas.guests])
       if (policy.promises.has(guest) || active.has(guest)) reports.push(...(await this.#read(guest)));
-    for (const { guest, resource, problem } of volumes) {
+    const before = this.#states;
+    this.#states = new Map(
+      volumes.map(({ resource, state, problem }) => [resource, problem === undefined ? state : ""]),
+    );
+    for (const name of this.#readings.keys()) if (!this.#states.has(name)) this.#readings.delete(name);
+    for (const { guest, resource, problem, state } of volumes) {
+      const ageMs = before.get(resource) !== state ? 0 : state.includes("Sync") ? maxAgeMs : steadyAgeMs;
       if (problem !== undefined) {
         const recorded = reports.find((report) => report.resource === resource);
         const [role, summary] = [recorded?.role ?? "secondary", problem.slice(0, limits.chars)];
         const others = reports.filter((report) => report !== recorded);
         reports = [...others, { guest: recorded?.guest ?? guest, resource, role, isInSync: false, summary }];
       } else if (!reports.some((report) => report.resource === resource))
-        reports.push(...(await this.#describe(guest, [resource], this.#readVolume(resource))));
+        reports.push(...(await this.#describe(guest, [resource], this.#readVolume(resource, ageMs))));
     }
     if (reports.length === 0 && this.#notice === undefined) return;
     const ordered = reports.toSorted((a, b) => Number(a.isInSync) - Number(b.isInSync));
@@ -95,9 +107,14 @@ export class ReplicationMonitor implements Service {
     return this.#describe(guest, resources, read());
   }
 
-  async #readVolume(name: string): Promise<ReplicaPairs> {
+  async #readVolume(name: string, ageMs: number): Promise<ReplicaPairs> {
     const { replicaReader } = this.#deps;
-    return replicaReader.recent(replicaReader.disksAt(devicePath(name)), maxAgeMs);
+    const last = this.#readings.get(name);
+    if (last !== undefined && performance.now() - last.atMs < ageMs) return last.pairs;
+    this.#readings.delete(name);
+    const pairs = await replicaReader.recent(replicaReader.disksAt(devicePath(name)), 0);
+    if (pairs.size > 0) this.#readings.set(name, { pairs, atMs: performance.now() });
+    return pairs;
   }
 
   /** @param resources what is reported as unknown if the reading fails */

@@ -22,9 +22,20 @@ export async function afterUdev(command: "secondary" | "down", name: string, att
 
 /** The line of /proc/drbd, such as `cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate`. Empty if it is down. */
 export function replicaState({ slot }: VolumeResource): string {
-  return (
-    new RegExp(`^ *${slots.firstMinor + slot}: (cs:.* ds:.*)`, "m").exec(readAttribute("/proc/drbd") ?? "")?.[1] ?? ""
-  );
+  return replicaStates().get(slots.firstMinor + slot) ?? "";
+}
+
+let recentStates: ReadonlyMap<number, string> | undefined;
+
+/** The file lists all devices, and a pass asks for each several times. A reading lasts until the event loop continues. */
+function replicaStates(): ReadonlyMap<number, string> {
+  if (recentStates !== undefined) return recentStates;
+  const lines = (readAttribute("/proc/drbd") ?? "").matchAll(/^ *(\d+): (cs:.* ds:.*)/gm);
+  recentStates = new Map([...lines].map(([, minor, state = ""]) => [Number(minor), state]));
+  process.nextTick(() => {
+    recentStates = undefined;
+  });
+  return recentStates;
 }
 
 export function deviceBytes({ slot }: VolumeResource): number {
