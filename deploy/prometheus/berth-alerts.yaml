@@ -179,6 +179,22 @@ groups:
           summary: "Storage is nearly full (fleet {{ $labels.fleet }})"
           description: "Free or add space, or use `berth set GUEST --pool NAME`. Guests pause when their storage is full. `berth status` has the details."
           runbook: "docs/troubleshooting.md#store_nearly_full"
+      - alert: BerthBackupOverdue
+        expr: 'max by (fleet) (berth_finding{code="BACKUP_OVERDUE",level!="itself"}) > 0'
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Guests without a current backup (fleet {{ $labels.fleet }})"
+          description: "Fix what each line names. Berth tries again each hour, and `berth backup create GUEST` does so now. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#backup_overdue"
+      - alert: BerthBackupDamaged
+        expr: 'max by (fleet) (berth_finding{code="BACKUP_DAMAGED",level!="itself"}) > 0'
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Damaged backups (fleet {{ $labels.fleet }})"
+          description: "Check the backup storage. `berth backup create GUEST` begins a new chain, and the damaged backups expire as usual. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#backup_damaged"
       - alert: BerthPoolFailing
         expr: 'max by (fleet) (berth_finding{code="POOL_FAILING",level!="itself"}) > 0'
         for: 15m

@@ -10,6 +10,7 @@ test.each([
   ["installed", /CPU time of berth status +2.2 x node +\d/],
   ["views", /the status page, .* 3 x node +\d/],
   ["readiness", /readiness checks, 3 guests, 1 blocked/],
+  ["fleet --case backups", /CPU time of the increment +1 x borg +\d/],
   ["fleet --case claim", /berth, a claim\*\* \| \d/],
   ["scale --case change-cost --case page-cost", /imported guest among 9.*\d x release.*status page.*\d x release/s],
   ["scale --case idle-growth", /idle agent's CPU time, 40 guests: [\d.]+ against/],

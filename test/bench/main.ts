@@ -6,9 +6,10 @@ import { parseArgs } from "node:util";
 import { buildBundle } from "../../packages/cli/build/bundle.ts";
 import { exitOnHelp } from "../repo/script-help.ts";
 import { benchAvailability } from "./availability.ts";
+import { benchBackups } from "./backups.ts";
 import { benchBaseline } from "./baseline.ts";
 import { benchChecks } from "./checks.ts";
-import { type Figure, isMet, renderFigures, type Target } from "./figures.ts";
+import { type Figure, isMet, renderFigures, renderTargets, type Target } from "./figures.ts";
 import { benchFirstWrite } from "./first-write.ts";
 import { type Fleet, type GuestState, startFleet, writePolicy } from "./fleet.ts";
 import { renderFleetFigures, renderFleetTargets } from "./fleet-figures.ts";
@@ -72,6 +73,7 @@ if (
 if (
   [
     "availability",
+    "backups",
     "baseline",
     "converge",
     "definitions",
@@ -120,6 +122,10 @@ try {
   }
   if (values.only === "availability" && !(await benchAvailability(values.rows, values["on-isolated"])))
     process.exitCode = 1;
+  if (values.only === "backups") {
+    targets.push(...(await benchBackups(size)));
+    process.stdout.write(`${renderTargets(targets)}\n${machine}\n`);
+  }
   if (values.only === "baseline") targets.push(...(await benchBaseline(values.checkout, rounds ?? runs)));
   if (values.only === "simulated-baseline")
     targets.push(...(await benchSimulatedBaseline(values.checkout, rounds ?? 200)));

@@ -37,7 +37,7 @@ test("each command of the CLI is drawn or exempted", async () => {
     );
   expectCovered(namesIn(await buildProgram(session, () => true)), stepKinds.flatMap(commandsOf), {
     [changesNothing]: `status, get, describe, explain, events, peers, config show, config check, version, audit,
-      snapshot list, pool volumes, console, check, fmt, plan, policy status, policy pull, policy diff, policy log,
+      snapshot list, backup list, pool volumes, console, check, fmt, plan, policy status, policy pull, policy diff, policy log,
       promises, classes, fleet members, token list, keys show, doctor, debug bundle, notify, language-server, man-page,
       completion`,
     "It is for DRBD resources outside pools.": "mark-replica",
@@ -67,7 +67,8 @@ test("each POST route of the API is drawn or exempted", () => {
   const paths = routes.flatMap(({ method, path }) => (method === "POST" ? path.slice("/v1/".length) : []));
   expectCovered(paths, ["jobs", "operate"], {
     [changesNothing]: `moves/HOST/plan, moves/HOST/list, consoles, consoles/HOST/read, consoles/HOST/write,
-      consoles/HOST/close, checks/pool, checks/ports, checks/notify, checks/migration-socket, failures`,
+      consoles/HOST/close, checks/pool, checks/ports, checks/notify, checks/migration-socket, failures,
+      backups/list`,
     [isSentByCli]: `orders, holds, moves/HOST/start, moves/HOST/cancel, guest-calls/HOST, jobs/ID/cancel, settings, reload`,
     "DRBD's handler sends it whenever a primary loses its peer.": "fence-peer",
     "libvirt's hook sends it at each start of a guest.": "hook",

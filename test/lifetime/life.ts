@@ -106,7 +106,7 @@ export class Life {
     if (exit?.code === "crashed" || exit?.code === 500) this.#report("crash", output);
     if (job !== undefined && isOpen(job)) {
       this.#openJobs.set(job.id, apply);
-      for (const name of job.guests) model.busy.add(name);
+      for (const name of [job.guest, ...job.guests]) model.busy.add(name);
       return { outcome: "waits", output, plan };
     }
     if (job ? job.state !== "done" : (exit?.code ?? 0) !== 0) return { outcome: "refused", output, plan };
@@ -127,7 +127,8 @@ export class Life {
   /** The operator walks away from a job that waits. A calm fleet must finish it. */
   async #runJob(step: Step): Promise<{ exit: Exit | undefined; job: JobItem | undefined }> {
     const { timeoutMs, equipment } = this.#site;
-    const jobs = () => this.#site.list<JobItem>(step.terminal, "jobs");
+    const jobs = async () =>
+      (await this.#site.list<JobItem>(step.terminal, "jobs")).filter(({ operator }) => !operator.endsWith("schedule"));
     const known = (await jobs()).map(({ id }) => id);
     const leaveMs = performance.now() + (this.#model.isCalm ? timeoutMs : patienceMs * equipment.slowness);
     let exit: Exit | undefined;
@@ -161,7 +162,7 @@ export class Life {
     if (step.kind.job && !/^new (?!.*--pool)/.test(step.kind.line))
       compare(
         "created",
-        images(plan.match(/[\w:]*\/[\w/.:-]+(?= is created)|(?<=(?:copied|moves) to )[\w:]*\/[\w/.:-]*\w/g)),
+        images(plan.match(/[\w:]*\/[\w/.:-]+(?= is created)|(?<=(?:copied|moves|restored) to )[\w:]*\/[\w/.:-]*\w/g)),
         images(created),
       );
   }
@@ -197,7 +198,7 @@ export class Life {
       if (job === undefined) continue;
       this.#site.log(`The job "${job.command}" is ${job.state}. ${job.error?.message ?? ""}`);
       this.#openJobs.delete(id);
-      for (const name of job.guests) model.busy.delete(name);
+      for (const name of [job.guest, ...job.guests]) model.busy.delete(name);
       if (job.state === "done") apply();
     }
     const mayWait = model.fault || !model.isStorageSound || model.isShutDown || model.held.size > 0;

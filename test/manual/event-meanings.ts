@@ -143,6 +143,7 @@ export const eventMeanings: Readonly<Record<string, Readonly<Record<string, stri
     STATE_DISK_FULL: "The disk with Berth's state is full.",
     STATE_DISK_LOW: "The disk with Berth's state is almost full.",
     STATE_DISK_ROOM: "The disk with Berth's state has enough space again.",
+    BACKUP: "This host cannot save its own backup, or cannot delete expired ones.",
     SETTING_IGNORED: "This host cannot use or store a fleet setting.",
     STATE_FILE_CORRUPT: "The list of this host's hypervisors was damaged.",
     UNCLEAN_STOP: "A crash or a power cut ended the previous agent run.",

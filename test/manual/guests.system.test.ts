@@ -19,4 +19,13 @@ replayPage("docs/guests.md", {
   },
 });
 
-replayPage("docs/backups.md", { run: (host, command) => machines.run(host, command) });
+replayPage("docs/backups.md", {
+  run: (host, command) => machines.run(host, command),
+
+  meanwhile: {
+    "every machine mounts the backup storage": () => {
+      const script = "mkdir -p /srv/guests/.backup /srv/backup; mount --bind /srv/guests/.backup /srv/backup";
+      for (const host of ["h1", "h2"]) machines.host(host).must(script);
+    },
+  },
+});

@@ -174,6 +174,18 @@ export const commandTable: readonly CommandEntry[] = [
     load: () => import("./commands/snapshot.ts"),
   },
   {
+    name: "backup",
+    group: "Guest commands:",
+    summary: "set up daily backups, or create, list or verify them",
+    load: () => import("./commands/backup.ts"),
+  },
+  {
+    name: "restore",
+    group: "Guest commands:",
+    summary: "restore a guest, or all lost guests, from backups",
+    load: () => import("./commands/restore.ts"),
+  },
+  {
     name: "pool",
     group: "Guest commands:",
     summary: "add or remove storage for new disks",

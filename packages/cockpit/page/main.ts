@@ -1,6 +1,6 @@
 /** Shows the agent's own status page inside Cockpit, and adds the buttons that the user may use. */
 import { followTheme, keepFresh } from "@berth/agent/api/page/script";
-import { cancelJob, migrate, showSnapshots } from "./actions.ts";
+import { cancelJob, migrate, showBackups, showSnapshots } from "./actions.ts";
 import { findAccess, needsRoot, read } from "./agent.ts";
 import { confirmCommand } from "./command-dialog.ts";
 import { openDisplay, openSerial } from "./consoles.ts";
@@ -20,6 +20,7 @@ const jobActions: Readonly<Record<string, readonly [kind: string, open: (name: s
   Clone: ["clone", cloneGuest],
   Delete: ["delete", deleteGuest],
   Snapshots: ["create-snapshot", showSnapshots],
+  Backups: ["back-up", showBackups],
 };
 const rootActions = Object.entries(jobActions).flatMap(([name, [kind]]) => (needsRoot(kind) ? name : []));
 const actions: Readonly<Record<string, (name: string) => unknown>> = {

@@ -75,6 +75,8 @@ export interface RecordExtension {
   readonly formerNames?: readonly string[];
   /** The record is a copy of the one with this name, and the guest has not run under its new name yet. */
   readonly renamedFrom?: string;
+  /** The last epoch of an earlier guest with this name and UUID, which was deleted with its disks. */
+  readonly deletedEpoch?: number;
 }
 
 export type ExtensionChange = { readonly [Key in keyof RecordExtension]?: RecordExtension[Key] | undefined };

@@ -12,7 +12,7 @@ export interface ImageFile {
 type OnProgress = (fraction: number) => void;
 
 const slow = { timeoutMs: 10 * 60_000 };
-const copyTimeoutMs = 7 * 86_400_000;
+export const copyTimeoutMs = 7 * 86_400_000;
 
 function qemuImg(args: readonly string[], options: ToolOptions = slow): Promise<string> {
   return runTool(["qemu-img", ...args], { package: "qemu-utils", ...options });
@@ -156,7 +156,7 @@ export async function rebase(path: string, base: ImageFile): Promise<void> {
   await runTool(["sync", path], slow);
 }
 
-async function transfer(args: readonly string[], onProgress: OnProgress, signal: AbortSignal): Promise<void> {
+export async function transfer(args: readonly string[], onProgress: OnProgress, signal: AbortSignal): Promise<void> {
   const onOutput = (text: string) => {
     for (const [, percent] of text.matchAll(/\(([\d.]+)\/100%/g)) onProgress(Number(percent) / 100);
   };

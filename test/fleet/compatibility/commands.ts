@@ -31,6 +31,7 @@ export const omittedCommands: Readonly<Record<string, readonly string[]>> = {
     ),
     ...["witness", "token", "keys", "forget", "config unset"],
   ],
+  "is newer than the last release": ["backup", "restore"],
   "needs a DRBD pool": ["pool verify"],
   "describes the machine or the installation": ["version", "doctor", "debug", "classes", "config show", "config check"],
   "needs no fleet": ["demo", "sim", "language-server", "man-page", "completion"],

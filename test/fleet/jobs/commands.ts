@@ -27,6 +27,7 @@ const removeOlder = {
   achieves: { snapshots: "two after nothing (current)", vda: "1M: 3 3 3", "file $G-0.raw": "1M: 2 2" },
 };
 const clone = { line: "clone $G $Gc --host h2|h3", achieves: { "clone power": "running", "clone vda": "1M: 1" } };
+const restore = { line: "restore $G --yes", history: ["backup create $G", 2], achieves: { vda: "1M: 1" } };
 const newGuest = `new $G --push --image ${nasPath}/base/halt.qcow2 --ssh-key ${nasPath}/base/key.pub --disk 2M --memory 64M --cpus 1 --bridge br0 --host h2|h3`;
 
 export const commands: readonly Command[] = [
@@ -91,6 +92,17 @@ export const commands: readonly Command[] = [
   { name: "snapshot-delete-external-stopped", ...remove, disks: ["raw", "qcow2"], isStopped: true },
   { name: "snapshot-delete-external-older", ...removeOlder, disks: ["raw"] },
   { name: "snapshot-delete-external-older-stopped", ...removeOlder, disks: ["raw"], isStopped: true },
+  { name: "backup", line: "backup create $G", disks: ["qcow2", "raw"], achieves: { vda: "1M: 1" } },
+  { name: "backup-stopped", line: "backup create $G", disks: ["raw"], isStopped: true, achieves: { vda: "1M: 1" } },
+  { name: "restore", ...restore, disks: ["qcow2", "raw"], stops: true },
+  {
+    name: "restore-stopped",
+    ...restore,
+    line: `${restore.line} --pool p`,
+    disks: ["raw"],
+    firmware: "uefi",
+    isStopped: true,
+  },
   {
     name: "delete",
     line: "delete $G --disks --yes",

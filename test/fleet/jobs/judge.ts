@@ -65,9 +65,11 @@ function mismatch(trial: Trial, found: Observation): string | false {
   return lists.every(({ length }) => length > 0) && lists.map((list) => list.join("\n")).join("\nor else:\n");
 }
 
-/** Only a revert may discard a write, and only one that came before the revert had ended. */
+/** Only a revert or a restore may discard a write, and only one that came before it had ended. */
 function legalMarks({ command, isMarked, point }: Trial, result: "done" | "undone"): number[] {
   if (!isMarked) return [0];
+  if (result === "done" && command.name.startsWith("restore"))
+    return point.step === "policy" ? [mark] : point.step === "start" ? [0, mark] : [0];
   if (result === "undone" || !command.name.includes("revert") || point.moment === "after") return [mark];
   return point.moment === "during" ? [0, mark] : [0];
 }

@@ -101,6 +101,7 @@ export class Site {
     await fleet.calm([]);
     await this.berth("policy push /etc/berth/policy --yes --wait");
     await this.berth(`pool add p dir:${nasPath}/pool`, this.signer);
+    if (subjects.some(({ command }) => /^(?:backup|restore) /.test(command.line))) await this.setUpBackups();
     const allRun = async () =>
       (await this.agent(this.owner).snapshot()).claims.guests.filter(({ phase }) => phase === "running").length ===
       subjects.length;
@@ -112,6 +113,17 @@ export class Site {
         if (typeof step === "string") await this.berth(step.replaceAll("$G", subject.guest));
         else for (const disk of subject.command.disks.keys()) await this.write(subject.guest, disk, step, 0, step);
     });
+  }
+
+  get keyFile(): string {
+    return `${this.fleet.folder}/recovery.key`;
+  }
+
+  /** The daily backups begin twelve hours from now. */
+  async setUpBackups(): Promise<void> {
+    await this.sh("mkdir -p backup");
+    const at = `${(new Date().getHours() + 12) % 24}:00`;
+    await this.berth(`backup setup ${nasPath}/backup --at ${at} --key-file ${this.keyFile}`, this.signer);
   }
 
   async startBerth(host: FleetHost): Promise<void> {
@@ -159,7 +171,7 @@ export class Site {
   files(): string[] {
     const list = (prefix: string) =>
       readdirSync(this.signer.libvirtd.outsidePath(`${nasPath}/${prefix}`)).map((name) => prefix + name);
-    return [...list("").filter((name) => name !== "base" && name !== "pool"), ...list("pool/")];
+    return [...list("").filter((name) => !["backup", "base", "pool"].includes(name)), ...list("pool/")];
   }
 
   /** Returns libvirt's state of the guest on the host that comes closest to running it. */

@@ -8,20 +8,7 @@ vi.setConfig({ testTimeout: 900_000, hookTimeout: 900_000 });
 
 const site = new Site();
 
-/** Each host has its own copy of the network, so only the owner reaches the guest. A changed host key fails ssh. */
-async function inGuest(guest: string, command: string): Promise<string> {
-  const address = `$(virsh domifaddr ${guest} --source agent | grep -om1 '198[0-9.]*')`;
-  const options = [
-    "BatchMode=yes",
-    "ConnectTimeout=30",
-    "StrictHostKeyChecking=accept-new",
-    "UserKnownHostsFile=/share/known",
-    `HostKeyAlias=${guest}`,
-  ];
-  const ssh = `ssh -q -F none -i /share/key ${options.map((option) => `-o ${option}`).join(" ")}`;
-  return (await site.succeeds(await site.ownerOf(guest), `a=${address} && ${ssh} root@$a '${command}'`)).trim();
-}
-
+const inGuest = (guest: string, command: string) => site.inGuest(guest, command);
 const details = (guest: string) => JSON.parse(site.berth(`describe ${guest} -o json`)).items[0].details;
 const hasImage = (name: string) => existsSync(site.file(`guests/${name}`));
 const backUp = () =>

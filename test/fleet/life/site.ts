@@ -60,6 +60,20 @@ export class Site {
     return vi.waitFor(() => this.on(host, command), patience);
   }
 
+  /** Each host has its own copy of the network, so only the owner reaches the guest. A changed host key fails ssh. */
+  async inGuest(guest: string, command: string): Promise<string> {
+    const address = `$(virsh domifaddr ${guest} --source agent | grep -om1 '198[0-9.]*')`;
+    const options = [
+      "BatchMode=yes",
+      "ConnectTimeout=30",
+      "StrictHostKeyChecking=accept-new",
+      "UserKnownHostsFile=/share/known",
+      `HostKeyAlias=${guest}`,
+    ];
+    const ssh = `ssh -q -F none -i /share/key ${options.map((option) => `-o ${option}`).join(" ")}`;
+    return (await this.succeeds(await this.ownerOf(guest), `a=${address} && ${ssh} root@$a '${command}'`)).trim();
+  }
+
   /** Waits until the guest runs on one of these hosts. */
   async ownerOf(guest: string, among = "h[12]"): Promise<string> {
     return (

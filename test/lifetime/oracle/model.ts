@@ -38,6 +38,8 @@ export interface Guest {
   readonly name: string;
   terms: Terms;
   readonly snapshots: Map<string, ReadonlyMap<Disk, ReadonlySet<number>>>;
+  /** The writes that its last backup has. */
+  backup?: ReadonlyMap<Disk, ReadonlySet<number>>;
   /** The host on which it last ran. */
   host?: string;
   isRunning: boolean;
@@ -98,6 +100,7 @@ export class Model {
   images: ReadonlyMap<string, Image> = new Map();
   isShutDown = false;
   hasOneVoter = false;
+  hasBackups = false;
   growths = 0;
 
   constructor(layout: Layout) {

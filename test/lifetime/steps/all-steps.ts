@@ -1,6 +1,7 @@
 /** Draws and parses steps. */
 import type { Random } from "../../support/random.ts";
 import type { Model } from "../oracle/model.ts";
+import { backupSteps } from "./backup-steps.ts";
 import { diskSteps } from "./disk-steps.ts";
 import { faultSteps } from "./fault-steps.ts";
 import { guestSteps } from "./guest-steps.ts";
@@ -18,6 +19,7 @@ export const stepKinds = [
   maintenanceSteps,
   guestSteps,
   diskSteps,
+  backupSteps,
   policySteps,
 ].flat();
 const allSteps = stepKinds.flatMap(stepsOf);

@@ -76,7 +76,7 @@ export function stepText(step: Step): string {
 
 /** Returns the names of the commands that a step runs, such as `snapshot create`. */
 export function commandsOf({ line, procedure, uses = [] }: StepKind): readonly string[] {
-  return procedure ? uses : (/^(?:(?:snapshot|pool|policy|config|fleet|token|keys) )?\S+/.exec(line) ?? []);
+  return procedure ? uses : (/^(?:(?:backup|snapshot|pool|policy|config|fleet|token|keys) )?\S+/.exec(line) ?? []);
 }
 
 /** Returns every step of a kind. */

@@ -16,6 +16,12 @@ let host: Machine;
 
 const sh = async (script: string) => (await host.must(`set -e; export HOME=/root; cd /srv/guests; ${script}`)).trim();
 
+async function runs(guest: string): Promise<void> {
+  await vi.waitFor(() => sh(`test -e /run/libvirt/qemu/${guest}.pid`), patience);
+  await vi.waitFor(async () => expect(await sh(`berth get guests ${guest}`)).toMatch(/ h1 +running/), patience);
+  expect(await sh(`cat /proc/$(cat /run/libvirt/qemu/${guest}.pid)/attr/current`)).toMatch(/^libvirt-.*\(enforce\)$/);
+}
+
 beforeAll(async () => {
   lab = new Lab({ guests: [] });
   host = await lab.machine("h1", { memoryMib: 3072 });
@@ -39,13 +45,7 @@ testBackedUpCommands(
   {
     sh,
     berth: (line) => sh(`berth ${line}`),
-    async runs(guest) {
-      await vi.waitFor(() => sh(`test -e /run/libvirt/qemu/${guest}.pid`), patience);
-      await vi.waitFor(async () => expect(await sh(`berth get guests ${guest}`)).toMatch(/ h1 +running/), patience);
-      expect(await sh(`cat /proc/$(cat /run/libvirt/qemu/${guest}.pid)/attr/current`)).toMatch(
-        /^libvirt-.*\(enforce\)$/,
-      );
-    },
+    runs,
     recipe: `systemctl start backup-guests || {
     journalctl --sync; journalctl -o cat _SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID backup-guests); false; }`,
     hasAppArmor: true,
@@ -55,6 +55,24 @@ testBackedUpCommands(
   },
   backupsAfter,
 );
+
+test("Berth clones, backs up and restores a guest that AppArmor confines", async () => {
+  const diskOf = (guest: string) =>
+    sh(`qemu-img convert -U -O raw $(virsh domblklist ${guest} | awk '/ vda/ { print $2 }') /run/copy
+      md5sum < /run/copy`);
+  await sh(`perl -e 'print pack("H*", "faf455aa") x 2**18' > ledger.raw; qemu-img convert -O qcow2 ledger.raw base.qcow2
+    echo secret > password; ip link add ledger0 type bridge; mkdir /srv/backup/own
+    berth new ledger --image $PWD/base.qcow2 --password-file password --memory 128M --cpus 1 --disk 2M --bridge ledger0 --push
+    berth backup setup /srv/backup/own --key-file /root/recovery.key`);
+  await runs("ledger");
+  const before = await diskOf("ledger");
+  await sh("berth backup create ledger; berth clone ledger twin; berth stop ledger --yes; berth backup create ledger");
+  expect(await sh("berth backup list ledger")).toMatch(/ full .* incremental /s);
+  await sh("berth restore ledger --yes; berth start ledger");
+  await runs("ledger");
+  expect(await sh("virsh domblklist ledger")).toContain("berth-ledger-vda-");
+  expect([await diskOf("ledger"), await diskOf("twin")]).toEqual([before, before]);
+});
 
 test("AppArmor has denied no access to a disk or a backup", async () => {
   expect(await sh("cat /proc/$(cat /run/libvirtd.pid)/attr/current")).toBe("libvirtd (enforce)");

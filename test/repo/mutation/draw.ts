@@ -12,11 +12,12 @@ export const defaultTargets = [
   "packages/claims/src/**/stop*.ts",
 ];
 
-/** The safety rules of volumes, which the simulator does not run. Each of their mutants must be caught. */
+/** The safety rules of volumes and backups, which the simulator does not run. Each of their mutants must be caught. */
 export const ruleTargets = [
   "packages/records/src/replicas/volume-upkeep.ts",
   "packages/records/src/jobs/storage/{replica-repair,volume-removal}.ts",
   "packages/records/src/start/outdated-copy.ts",
+  "packages/records/src/backups/{retention,restore-rules}.ts",
 ];
 
 /** @param targets files, directories or globs, relative to `root` */

@@ -104,6 +104,11 @@ export const areas: Readonly<Record<string, Area>> = {
       "test/fleet/jobs/{checks,leftovers,new-disks}.system.test.ts",
     ],
   },
+  backups: {
+    sources: [...inAgent("backups", "jobs"), "packages/records/src/backups/", "packages/storage/src/backups/"],
+    suites: ["backups"],
+    gate: ["test/fleet/backups/backups.system.test.ts"],
+  },
   lifetime: {
     sources: inPackages("agent", "claims", "cli", "dead-man", "planner", "records", "storage"),
     suites: ["lifetime", "lifetime-pools"],

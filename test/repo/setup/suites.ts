@@ -28,10 +28,15 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["test/platform/deploy/ansible.system.test.ts"],
     needs: ["libvirt", "systemd-host", "ansible"],
   },
+  backups: {
+    description: "backups and restores of guests, and the rebuild of a fleet that has lost every machine and disk",
+    files: ["test/fleet/backups/*.system.test.ts"],
+    needs: ["libvirt", "fuse"],
+  },
   bench: {
     description: "each part of the benchmark at a tiny size, without judging its times",
     files: ["test/bench/bench.system.test.ts", "test/bench/soak.integration.test.ts"],
-    needs: ["libvirt", "cfengine", "dpkg", "time"],
+    needs: ["libvirt", "cfengine", "dpkg", "time", "fuse", "borg"],
   },
   cost: {
     description: "the calls, evaluations, ballots, syncs and snapshots of one change, against committed counts",

@@ -13,6 +13,7 @@ export const nfsPool: PoolKind = {
   hasSnapshots: true,
   type: "dir",
   listing: "ls /mnt/guests",
+  backups: "/mnt/guests/backups",
   broken: () => ["dir:/var/lib", /On h2: no shared storage is mounted/],
   withVolume: (name, work) => `setpriv --reuid=libvirt-qemu ${work(`/mnt/guests/${name}.qcow2`)}`,
   start: () =>
@@ -20,7 +21,9 @@ export const nfsPool: PoolKind = {
       async (lab, hosts) => {
         const nas = await lab.boot("nas");
         await startNfsServer(nas, { leaseSeconds: 20, squash: "root_squash" });
-        await nas.run(`install -d -o libvirt-qemu ${nfsExport}/guests`);
+        await nas.run(
+          `install -d -o libvirt-qemu ${nfsExport}/guests; install -d -o nobody ${nfsExport}/guests/backups`,
+        );
         await Promise.all(hosts.map(mount));
         return {
           disk: await localDisk(hosts[0]),

@@ -15,6 +15,8 @@ export interface PoolKind {
   source?(): string;
   /** A fast command that lists the volumes, where the agent runs under its unit. */
   readonly listing?: string;
+  /** The backup directory. @default one on the test machine, which the hosts share */
+  readonly backups?: string;
   /** Arguments that no host can use, and what the refusal must say. */
   readonly broken: () => readonly [string, RegExp];
   /** Returns a script in which `work` can open a volume that no guest has open. */
@@ -114,6 +116,30 @@ export function poolContract(
       expect(await volumes("cut")).toEqual([]);
       await runs();
     });
+
+  it("backs a running and a stopped guest up, and restores each backup to a new volume", async () => {
+    const directory = kind.backups ?? join(bed.guest.directoryOf("h1"), "../backups");
+    await bed.sh("h1", `mkdir -p ${directory}`);
+    await berth(`backup setup ${directory} --at ${(new Date().getHours() + 12) % 24}:00 --key-file /run/recovery.key`);
+    await berth("backup create web");
+    await write("5 2M 1M");
+    await berth("stop web --yes");
+    await berth("backup create web");
+    const { items } = await agent().backupList({ guest: "web" });
+    expect(items.map(({ kind }) => kind)).toEqual(["full", "incremental"]);
+    for (const [options, range] of [
+      ["", "5 2M 1M"],
+      [`--backup ${items[0]?.name}`, "2 2M 1M"],
+    ] as const) {
+      const [old] = await volumes("web");
+      await berth(`restore web ${options} --yes`);
+      await berth(`pool delete-volume main ${old} --yes`);
+      await onVolume("web", reads("1 1M 1M", range));
+    }
+    await berth("backup disable");
+    await berth("start web");
+    await runs();
+  });
 
   it("restores the recipe's backup, and reverts to a snapshot where it has them", async () => {
     await bed.sh("h1", `mkdir /run/backup; ${backupScript} /run/backup`);

@@ -1,6 +1,8 @@
 import { AgentError } from "@berth/runtime/agent-error";
+import { backupPlanKey } from "@berth/runtime/config/backup-plan";
 import { type FleetSetting, fleetSettingSchema, fleetValues } from "@berth/runtime/config/fleet-settings";
 import * as z from "zod";
+import { requireUpgraded } from "../jobs/commands/pools.ts";
 import { authoriseCallTo } from "../operations/check-request.ts";
 import { refuseExistingPool, requireSettingsSupport, requireUsablePool } from "../operations/setting-checks.ts";
 import { envelope } from "../status/items/envelope.ts";
@@ -56,7 +58,10 @@ export const poolRoutes: readonly Route[] = [
     permission: "admin",
     summary: "a setting that the fleet key has signed; returns the hosts that lack it so far",
     schema: fleetSettingSchema.extend({
-      anyway: z.boolean().optional().describe("Adds a pool although some of its hosts cannot use it."),
+      anyway: z
+        .boolean()
+        .optional()
+        .describe("Adds a pool, or sets backups up, although some hosts cannot use the storage."),
     }),
     responses: { 200: "SettingResult" },
     async handle(context, { anyway = false, ...setting }) {
@@ -78,6 +83,10 @@ function checkPool(context: RouteContext, setting: FleetSetting) {
 async function checkSetting(context: RouteContext, setting: FleetSetting, anyway: boolean): Promise<void> {
   const { agent } = context;
   requireSettingsSupport(agent.snapshot());
+  if (setting.key === backupPlanKey && setting.value !== "null") {
+    await requireUpgraded("`berth backup setup`", { snapshot: async () => agent.snapshot() }, "", "backups");
+    return agent.backups?.check(setting, anyway);
+  }
   const name = /^pools\.(.*)/s.exec(setting.key)?.[1];
   if (name === undefined || setting.value === "null") return;
   refuseExistingPool(name, poolItems(agent.snapshot()));

@@ -16,6 +16,7 @@ import type { Command } from "../operations/command-table.ts";
 import type { DetailsItem } from "../operations/fleet-details.ts";
 import type { PoolCheck } from "../pools/pool-service.ts";
 import type { PortCheck } from "../status/health/port-monitor.ts";
+import type { BackupItem, CoverageItem } from "../status/items/backup-items.ts";
 import type { Envelope, Unreachable } from "../status/items/envelope.ts";
 import type { HoldItem, HoldList, HoldTaken } from "../status/items/hold-items.ts";
 import type { JobItem, PushedPolicy } from "../status/items/job-items.ts";
@@ -49,6 +50,8 @@ export interface ResponseBodies {
   IncidentList: Envelope<site.IncidentItem>;
   JobList: Envelope<JobItem>;
   PoolList: Envelope<site.PoolItem>;
+  BackupCoverageList: Envelope<CoverageItem>;
+  BackupList: Envelope<BackupItem>;
   VolumeList: Envelope<site.VolumeItem>;
   ReceiverList: Envelope<site.ReceiverItem>;
   Event: status.EventItem;
@@ -135,6 +138,7 @@ export interface Components extends Omit<ResponseBodies, "JobPlan"> {
   Explanation: status.ExplanationItem;
   Incident: site.IncidentItem;
   Pool: site.PoolItem;
+  Backup: BackupItem;
   Volume: site.VolumeItem;
   Receiver: site.ReceiverItem;
   PushedPolicy: PushedPolicy;

@@ -27,6 +27,7 @@ import { reachabilityByHost, unreachableItems } from "../status/views/reachabili
 import { policyItem } from "../status/views/status-item.ts";
 import { agentStatus } from "./agent-status.ts";
 import { RefusedRequest } from "./api-failure.ts";
+import { backupRoutes } from "./backup-routes.ts";
 import { consoleRoutes } from "./console-routes.ts";
 import { eventsQuery, matchesQuery, withPeerEvents } from "./event-query.ts";
 import { followEvents } from "./follow-events.ts";
@@ -242,6 +243,7 @@ export const routes: readonly Route[] = [
   ...guestRoutes,
   ...jobRoutes,
   ...poolRoutes,
+  ...backupRoutes,
   get("/v1/openapi.json", "observer", "these routes as an OpenAPI document", "OpenApiDocument", async () => {
     const { openApiDocument } = await import("./open-api.ts");
     return new JsonText(openApiDocument(routes, commandTable));

@@ -12,6 +12,10 @@ import { ReadinessCheck } from "@berth/records/readiness/readiness-check";
 import { RecordEvents } from "@berth/records/record-events";
 import type { AgentLog } from "@berth/runtime/process/agent-log";
 import { ImageDigests } from "@berth/storage";
+import { BackupScheduler } from "../backups/backup-scheduler.ts";
+import { BackupStore } from "../backups/backup-store.ts";
+import { DiskExports } from "../backups/disk-exports.ts";
+import { HostBackups } from "../backups/host-backups.ts";
 import { FleetPass } from "../converge/fleet-pass.ts";
 import { ManagedPass } from "../converge/managed-pass.ts";
 import { PolicyService } from "../converge/policy-service.ts";
@@ -96,6 +100,8 @@ export interface Resources extends Pick<HostContext, "config" | "agent" | "home"
   readonly log: AgentLog;
   readonly bootId: string;
   readonly retentionMs: number;
+  /** The configuration file, unless it is the standard one. */
+  readonly configFile?: string | undefined;
   readonly openHypervisor?: HypervisorOpener;
 }
 
@@ -119,6 +125,9 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   services.replication.volumes = volumes;
   for (const event of ["policy-changed", "record-changed"] as const)
     services.events.on(event, () => volumes.onGuestsChanged());
+  const [backupScheduler, hostBackups] = [new BackupScheduler(services), new HostBackups(services)];
+  for (const event of ["policy-changed", "record-changed", "settings-changed"] as const)
+    services.events.on(event, () => hostBackups.onChanged());
   subscribe(services);
   subscribeRecords(services);
   subscribeEndings(services);
@@ -145,7 +154,11 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     services.spaceMonitor,
     services.spaceMonitor.replicated,
     services.consoles,
+    services.exports,
     ...services.jobs.services,
+    backupScheduler,
+    backupScheduler.replicated,
+    hostBackups,
     services.readinessService,
     services.localStates,
     services.imageDigests,
@@ -175,7 +188,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     ...peerStatus.services,
   ]);
   // Membership starts before the other services and stops after them, without a time limit for its writes.
-  return { ...services, group, membershipGroup: new ServiceGroup([services.membership]) };
+  return { ...services, backupScheduler, group, membershipGroup: new ServiceGroup([services.membership]) };
 }
 
 function withState(resources: Resources) {
@@ -241,7 +254,8 @@ function withGuests(base: ReturnType<typeof withFleet>) {
     localStates: localStates.machine,
     renames: recordExchange.machine.renames,
   });
-  const recording = { ...stateful, recorder: new StateRecorder(stateful), localStates, startCheck };
+  const backups = { backups: new BackupStore({ ...stateful, startCheck }), exports: new DiskExports(stateful) };
+  const recording = { ...stateful, ...backups, recorder: new StateRecorder(stateful), localStates, startCheck };
   const replicaReader = ReplicaReader.of(storageHost, base.policy);
   const deps = { ...recording, replicaReader, replicas: new ReplicaController({ ...recording, replicaReader }) };
   const managed = new ManagedPass(deps);

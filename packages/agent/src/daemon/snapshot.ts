@@ -56,6 +56,7 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     failingReceivers: services.notifier.failing,
     pools: new Map([...services.pools.declared].map(([name, { pool }]) => [name, pool])),
     space: services.spaceMonitor.replicated.values(),
+    backups: services.backupScheduler.replicated.values(),
     drawbacks: services.drawbacks.drawbacks,
     storedOrders: services.operations.storedOrders.waiting,
     recordOf: (guest) => services.startCheck.recordOf(guest),

@@ -18,7 +18,7 @@ const essential = (programs: string): ProgramPackage => ({ programs, relation: "
 /** Keyed by Debian package. Storage backends and fence devices name their own package when a program is missing. */
 export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   coreutils: essential(
-    "b2sum base64 cat chmod cp cut date dd dirname env head ln mkdir mkfifo mv nice readlink realpath rm seq sha256sum sleep sort stat sync tail timeout touch uname",
+    "b2sum base64 cat chmod cp cut date dd dirname env head ln ls mkdir mkfifo mktemp mv nice readlink realpath rm rmdir seq sha256sum sleep sort stat sync tail timeout touch uname",
   ),
   "base-files": essential("awk"),
   bsdutils: essential("logger"),
@@ -26,6 +26,7 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   diffutils: essential("cmp diff"),
   findutils: essential("find xargs"),
   grep: essential("grep"),
+  gzip: essential("gunzip gzip"),
   "libc-bin": essential("getent"),
   "perl-base": { programs: "perl", relation: "essential" },
   sed: essential("sed"),
@@ -36,7 +37,7 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   iproute2: { programs: "ss", relation: "Recommends", neededBy: "guests" },
   "libvirt-clients": { programs: "virsh", relation: "Recommends", neededBy: "guests" },
   mount: { programs: "mount umount", relation: "Recommends", neededBy: "guests" },
-  "qemu-utils": { programs: "qemu-img qemu-io", relation: "Recommends", neededBy: "guests" },
+  "qemu-utils": { programs: "qemu-img qemu-io qemu-nbd", relation: "Recommends", neededBy: "guests" },
   systemd: {
     programs: "journalctl systemctl systemd-detect-virt systemd-notify",
     relation: "Recommends",

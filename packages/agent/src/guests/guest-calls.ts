@@ -1,5 +1,6 @@
 /** Calls to the host that has a guest: for its details, and for one-time tasks that no policy describes. */
 import { guestId as guest } from "@berth/p2p/schemas/common-schema";
+import { folderName } from "@berth/records/backups/catalog";
 import { z } from "zod";
 
 const text = z.string();
@@ -63,6 +64,23 @@ const snapshot = z.object({
   state_reason: text.optional(),
 });
 
+/** `root` is the folder of the backup's fleet. */
+const source = z.object({ root: path, uuid: z.guid(), name: text.regex(folderName) });
+
+/**
+ * `replace`: the fleet has the guest. `add`: it was deleted. `copy`: it gets a new identity. `foreign`: it comes from
+ * another fleet.
+ */
+const restoreMode = z.enum(["replace", "add", "copy", "foreign"]);
+
+/** How a guest that is off is given its restored state. `left` lists the disks that it has had before. */
+const restored = z.object({
+  xml: text,
+  left: z.array(z.object({ target: text, source: text })),
+  /** The guest's record has newer firmware state than the backup. */
+  keepsFirmware: z.boolean(),
+});
+
 const task = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("grow-disk"), target: text, bytes: z.int().positive() }),
   z.object({ kind: z.literal("create-disk"), target: newName, bytes: z.int().positive(), ...inPool }),
@@ -95,6 +113,19 @@ const task = z.discriminatedUnion("kind", [
   /** Repairs all of `pool`, or the volumes of the guest `of`. Release 0.4.0 knows no field, and takes the task's guest. */
   z.object({ kind: z.literal("repair-replicas"), pool: text.optional(), of: guest.optional(), from: text.optional() }),
   z.object({ kind: z.literal("verify-replicas"), pool: text }),
+  z.object({ kind: z.literal("back-up"), of: guest }),
+  /** Without `of`, it verifies all backups of the fleet. */
+  z.object({ kind: z.literal("verify-backups"), of: guest.optional() }),
+  /** With `ifLost`, only a guest whose disks are proven lost gets new ones. The UUID of a copy is `id`. */
+  z.object({
+    kind: z.literal("restore"),
+    source,
+    mode: restoreMode,
+    id: z.guid(),
+    pool: text.optional(),
+    ifLost: z.boolean().optional(),
+  }),
+  z.object({ kind: z.literal("use-restored"), source, mode: restoreMode, ...restored.shape }),
 ]);
 
 const taskPlan = z.object({
@@ -110,6 +141,8 @@ const taskPlan = z.object({
   needsUefi: z.boolean().optional(),
   /** The guest runs, and must be stopped for the task. */
   needsStop: z.boolean().optional(),
+  /** Absent if a restore finds nothing to do. */
+  restored: restored.optional(),
 });
 
 const image = z.object({ path, shared: z.boolean(), ids: z.array(text).readonly(), inode: text.exactOptional() });

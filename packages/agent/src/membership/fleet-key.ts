@@ -17,6 +17,8 @@ export interface FleetKey {
 }
 
 export const fleetKeyFile = "fleet.key";
+/** Only a signer that has set up backups has it. */
+export const recoveryKeyFile = "recovery.key";
 const kind: KeyFileKind = {
   header: "berth-fleet-key-1",
   noun: "fleet key",

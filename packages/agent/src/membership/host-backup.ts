@@ -19,7 +19,7 @@ import { openRecordStore } from "../store/open-record-store.ts";
 import { auditFile } from "./audit-trail.ts";
 import { fleetPaths, lockFleetFiles, readJson, writeJson } from "./fleet-files.ts";
 import { openFleetHome, recordVoter, refuseSecondFleet } from "./fleet-home.ts";
-import { fleetKeyFile } from "./fleet-key.ts";
+import { fleetKeyFile, recoveryKeyFile } from "./fleet-key.ts";
 import { keyCopiesPath } from "./key-copies.ts";
 import { pushedPolicyPath } from "./pushed-policy-path.ts";
 import { guestsToSave, savedGuestsFile } from "./rebuild-files.ts";
@@ -58,6 +58,11 @@ export interface HostBackup {
   readonly at: string;
 }
 
+/** The contents of the saved files in base64, by their names. */
+export interface HostFiles extends HostBackup {
+  readonly files: Readonly<Record<string, string>>;
+}
+
 export interface BackupInit {
   /** Path of the backup, which must not exist yet. */
   readonly file: string;
@@ -81,6 +86,8 @@ export interface WrittenBackup extends HostBackup {
 export interface RestoreInit {
   readonly file: string;
   passphrase(): Promise<Passphrase>;
+  /** Reads the backup if `file` is a backup directory. */
+  read?(): Promise<HostFiles>;
   /** Reads the state directory from the configuration, which the restore may change. */
   stateDir(): Promise<string>;
   /** Null installs no configuration. @default /etc/berth/config.yaml */
@@ -95,33 +102,45 @@ export interface RestoredBackup extends HostBackup {
   readonly setAside: readonly string[];
 }
 
-/** Writes a backup. The agent may be running. @throws AgentError FLEET_ABSENT, FLEET_INVALID, OPERATION_FAILED */
-export async function backUpHost(stateDir: string, init: BackupInit): Promise<WrittenBackup> {
-  const { file, nowMs, passphrase, configFile = standardConfigFile } = init;
+/** The agent may be running. @throws AgentError FLEET_ABSENT, FLEET_INVALID */
+export async function collectHostFiles(
+  stateDir: string,
+  init: Omit<BackupInit, "file" | "passphrase">,
+): Promise<WrittenBackup & HostFiles> {
+  const { nowMs, configFile = standardConfigFile } = init;
   const lock = await lockFleetFiles(stateDir);
   try {
     const { fleet, self: host } = openFleetHome(stateDir);
-    const at = new Date(nowMs).toISOString();
-    const head = { format: "berth-host-backup", version: 1, fleet, host, at } as const;
     const files = Object.fromEntries(backupFilesOf(stateDir).map((name) => [name, read(join(stateDir, name))]));
     const guests = guestsToSave(stateDir, init.stops ?? (await storedStops(stateDir)), nowMs);
-    const configuration = saveConfiguration(configFile, init.followsPush);
+    const { skipped, ...configuration } = saveConfiguration(configFile, init.followsPush);
     files[savedGuestsFile] = encoded(guests);
     files[configurationEntry] = encoded({ version: 1, files: configuration.files });
+    return { fleet, host, at: new Date(nowMs).toISOString(), files, hasStops: guests.stops !== undefined, skipped };
+  } finally {
+    lock.release();
+  }
+}
+
+/** Writes a backup. The agent may be running. @throws AgentError FLEET_ABSENT, FLEET_INVALID, OPERATION_FAILED */
+export async function backUpHost(stateDir: string, init: BackupInit): Promise<WrittenBackup> {
+  const { file, passphrase } = init;
+  try {
+    const { files, ...written } = await collectHostFiles(stateDir, init);
+    const { fleet, host, at } = written;
+    const head = { format: "berth-host-backup", version: 1, fleet, host, at } as const;
     const secret =
       passphrase === undefined
         ? { files }
         : { sealed: await sealBytes(Buffer.from(JSON.stringify(files)), [fleet, host, at], passphrase) };
     writeFileSync(file, `${JSON.stringify({ ...head, ...secret })}\n`, { mode: 0o600, flag: "wx", flush: true });
-    return { fleet, host, at, hasStops: guests.stops !== undefined, skipped: configuration.skipped };
+    return written;
   } catch (error) {
     if (error instanceof AgentError) throw error;
     throw new AgentError("OPERATION_FAILED", `${file} cannot be written: ${reasonOf(error)}`, {
       cause: error,
       remedy: "specify a new file in an existing directory",
     });
-  } finally {
-    lock.release();
   }
 }
 
@@ -136,7 +155,8 @@ export async function restoreHost(init: RestoreInit): Promise<RestoredBackup> {
   const { file, passphrase, configFile = standardConfigFile } = init;
   const configured = await init.stateDir();
   refuseSecondFleet(configured);
-  const { fleet, host, at, files, configuration } = await readBackup(file, passphrase);
+  const { fleet, host, at, ...saved } = await (init.read?.() ?? readBackup(file, passphrase));
+  const { files, configuration } = separated(file, saved.files);
   refuseOtherState(configured, { fleet, host, at });
   const unused = configFile === null ? configuration : await restoreConfiguration(configuration, configFile);
   const stateDir = await init.stateDir();
@@ -150,7 +170,7 @@ export async function restoreHost(init: RestoreInit): Promise<RestoredBackup> {
     await recordVoter(stateDir, {});
     // Write `fleet.json` last, so that a crash before that point does not leave a partly restored member.
     const home = paths.fleet.slice(stateDir.length + 1);
-    const { [home]: membership, ...others } = files;
+    const { [home]: membership, ...others }: Record<string, string> = files;
     others[savedGuestsFile] ??= encoded({ version: 1, promised: [], records: [] });
     for (const { name, base64 } of unused) write(asidePath(name), base64);
     for (const [name, text] of Object.entries(others)) write(join(stateDir, name), text);
@@ -229,13 +249,13 @@ function backupFilesOf(stateDir: string): readonly string[] {
     keyCopiesPath(stateDir),
     fleetSettingsPath(stateDir),
   ];
-  const kept = [join(stateDir, hostKeyFile), join(stateDir, fleetKeyFile), join(stateDir, auditFile)];
+  const kept = [hostKeyFile, fleetKeyFile, recoveryKeyFile, auditFile].map((name) => join(stateDir, name));
   const policy = join(pushedPolicyPath(stateDir), "documents");
   const pushed = existsSync(policy) ? readdirSync(policy).map((name) => join(policy, name)) : [];
   return [...named, ...kept, ...pushed].filter(existsSync).map((path) => path.slice(stateDir.length + 1));
 }
 
-async function readBackup(file: string, passphrase: () => Promise<Passphrase>) {
+async function readBackup(file: string, passphrase: () => Promise<Passphrase>): Promise<HostFiles> {
   const found = readJson(file, backupSchema, "use a file written by `berth fleet backup`", { allowPipe: true });
   if (found === undefined) throw new AgentError("NOT_FOUND", `${file} does not exist`);
   const { fleet, host, at, sealed } = found;
@@ -246,11 +266,15 @@ async function readBackup(file: string, passphrase: () => Promise<Passphrase>) {
   }
   const text =
     sealed === undefined ? found.files : unsealed(await openSealed(sealed, [fleet, host, at], await passphrase()));
-  const { [configurationEntry]: saved, ...files } = text ?? {};
+  return { fleet, host, at, files: text ?? {} };
+}
+
+function separated(file: string, entries: HostFiles["files"]) {
+  const { [configurationEntry]: saved, ...files } = entries;
   const wrong = Object.keys(files).find((name) => name.startsWith("/") || name.split("/").includes(".."));
   if (wrong !== undefined)
     throw new AgentError("FLEET_INVALID", `${file} is not a valid backup: it would write ${wrong}`);
-  return { fleet, host, at, files, configuration: saved === undefined ? [] : configurationIn(file, saved) };
+  return { files, configuration: saved === undefined ? [] : configurationIn(file, saved) };
 }
 
 function configurationIn(file: string, entry: string) {

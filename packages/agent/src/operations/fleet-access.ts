@@ -1,4 +1,5 @@
 import type { GuestId, HostId } from "@berth/claims";
+import type { BackupStore } from "../backups/backup-store.ts";
 import type { GuestCall } from "../guests/guest-calls.ts";
 import type { InspectionCall } from "../guests/inspection-calls.ts";
 import type { CallRequest, CallResponse } from "../migration/calls.ts";
@@ -8,8 +9,12 @@ import type { OperationRequest, Plan } from "./check-request.ts";
 import type { DetailsItem } from "./fleet-details.ts";
 import type { PolicySigning } from "./policy-signing.ts";
 
+export type BackupAccess = Pick<BackupStore, "directory" | "guest" | "nameOf" | "isOwnKey" | "lend">;
+
 /** What guest commands need of an agent. The API of release 0.3.0 offers all but `inspect`, so the CLI can run them there. */
 export interface FleetAccess {
+  /** Only the agent itself has this. */
+  readonly backups?: BackupAccess;
   snapshot(): Promise<AgentSnapshot>;
   rollout(): Promise<RolloutSnapshot>;
   hosts(): Promise<readonly HostItem[]>;

@@ -14,10 +14,14 @@ export function creationTag(guest: string, members: MemberDocument): string {
 
 /** Identifies the fleet in its volumes. Two fleets may have one name, but not one key. */
 export function fleetMark(members: MemberDocument): string {
-  return hash("sha256", firstKey(members)).slice(0, 32);
+  return markOfKey(firstKey(members));
+}
+
+export function markOfKey(foundingKey: string): string {
+  return hash("sha256", foundingKey).slice(0, 32);
 }
 
 /** The founding key stays in the member list through every rotation, and returns with a backup. */
-function firstKey({ fleetKey, rotations }: MemberDocument): string {
+export function firstKey({ fleetKey, rotations }: MemberDocument): string {
   return rotations[0]?.from ?? fleetKey;
 }

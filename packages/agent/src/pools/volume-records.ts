@@ -49,6 +49,12 @@ export class VolumeRecords {
     return this.#isMajority(having.map(([host]) => host)) && ![...answers].some(isBehind);
   }
 
+  /** Returns the epoch of the guest's last recorded run. Undefined unless a majority of the voters responds. */
+  async lastEpoch(guest: GuestId): Promise<number | undefined> {
+    const answers = await this.#ask({ guest });
+    return this.#isMajority(answers.keys()) ? (newest([...answers.values()])?.epoch ?? 0) : undefined;
+  }
+
   #peers() {
     return this.#deps.network
       .liveness()

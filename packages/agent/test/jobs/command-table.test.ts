@@ -34,6 +34,9 @@ const examples: readonly [GuestCommand, string, boolean, boolean][] = [
   [{ kind: "delete-volume", guest: "v", pool: "p" }, "pool delete-volume p v", false, false],
   [{ kind: "repair-replicas", guest }, "pool repair web1", false, false],
   [{ kind: "verify-replicas", pool: "p" }, "pool verify p", false, false],
+  [{ kind: "back-up", guest }, "backup create web1", false, false],
+  [{ kind: "verify-backups" }, "backup verify", false, false],
+  [{ kind: "restore", guest, as: "web2" }, "restore web1 --as web2", false, false],
 ];
 
 test("every row has an example", () => {

@@ -67,5 +67,5 @@ function isConflict(error: unknown): boolean {
 /** A repeated deletion follows the job of the first one. */
 function blocks(job: JobItem, command: GuestCommand): boolean {
   if (command.kind === "delete" && job.steps.includes("retire")) return false;
-  return isUnderWay(job) && "guest" in command && job.guests.includes(command.guest);
+  return isUnderWay(job) && "guest" in command && job.guests.includes(command.guest ?? "");
 }

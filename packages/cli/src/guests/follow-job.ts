@@ -25,6 +25,9 @@ const measuredSteps: readonly JobItem["step"][] = [
   "grow-disk",
   "move-disk",
   "verify-replicas",
+  "back-up",
+  "verify-backups",
+  "restore",
 ];
 
 export function isTimed({ state, step }: JobItem): boolean {

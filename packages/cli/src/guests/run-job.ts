@@ -25,7 +25,7 @@ export function runJob(
   command: GuestCommand,
   options: SignOptions,
   session: Session,
-  confirm?: () => Promise<void>,
+  confirm?: (plan: JobPlan) => Promise<void>,
 ): Promise<JobPlan> {
   return inTurn(command, options, session, (checkInterrupt) =>
     planAndFollow(command, options, session, checkInterrupt, confirm),
@@ -37,7 +37,7 @@ async function planAndFollow(
   options: SignOptions,
   session: Session,
   checkInterrupt: () => void,
-  confirm?: () => Promise<void>,
+  confirm?: (plan: JobPlan) => Promise<void>,
 ): Promise<JobPlan> {
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const client = await connect(options, session);
@@ -62,16 +62,17 @@ async function planAndFollow(
   const checked = plan.checked ? undefined : await rowOf(command).check?.(command, context).catch(asOwnError);
   for (const sentence of new Set([...(policy?.notes ?? []), ...(checked?.sentences ?? []), ...plan.sentences]))
     noteSentence(sentence, session);
-  await confirm?.();
+  await confirm?.(plan);
   if (options.dryRun === true) {
     if (policy !== undefined) await showPush(policy, options, session);
     return plan;
   }
+  if (plan.steps.length === 0) return plan;
   if (policy?.unchanged === false)
     await confirmPush(policy, command.kind === "new" ? options : { ...options, yes: true }, session);
   checkInterrupt();
   await followJob(jobs, { ...request, id, paths }, options, session).catch(asOwnError);
-  if (effects.length > 0 && host !== null && "guest" in command)
+  if (effects.length > 0 && host !== null && "guest" in command && command.guest !== undefined)
     await awaitEffects(new RemoteGuest(command.guest, host, fleet), effects, timeoutSeconds, session).catch(asOwnError);
   return plan;
 }

@@ -1,6 +1,10 @@
-import { isAbsolute, join } from "node:path";
+import { statSync } from "node:fs";
+import { hostname } from "node:os";
+import { isAbsolute, join, resolve } from "node:path";
 import type { Command } from "commander";
+import { requireKey } from "../backups/source-options.ts";
 import { connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
 import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import { startAgentUnit } from "./agent-unit.ts";
@@ -8,7 +12,9 @@ import { addFleetOptions, type FleetOptions, stateDirOf } from "./fleet-options.
 import { addPassphraseOptions, newPassphrase, oldPassphrase, type PassphraseOptions } from "./passphrase.ts";
 import { recordDone } from "./preconditions.ts";
 
-type BackupOptions = FleetOptions & OutcomeOptions & PassphraseOptions;
+type BackupOptions = FleetOptions &
+  OutcomeOptions &
+  PassphraseOptions & { readonly keyFile?: string; readonly host?: string };
 
 export function defineBackupCommands(fleet: Command, session: Session): void {
   const backup = fleet.command("backup").argument("<file>", "a file that does not exist yet");
@@ -20,13 +26,17 @@ export function defineBackupCommands(fleet: Command, session: Session): void {
     .addHelpText("after", backupHelp)
     .action((file: string, options: BackupOptions) => backUp(file, options, session));
   addFleetOptions(
-    addOutcomeOption(fleet.command("restore").argument("<file>", "a file written by `berth fleet backup`")),
+    addOutcomeOption(
+      fleet.command("restore").argument("<file>", "a file written by `berth fleet backup`, or the backup directory"),
+    ),
   )
     .summary("restore a host's membership from a backup")
     .description(
       "Restores a host's identity and membership on this machine. Its store starts empty, so the restore cannot cause split brain.",
     )
     .option("--passphrase-file <file>", "read the passphrase from the first line of this file (default: prompt for it)")
+    .option("--key-file <file>", "for a backup directory: the key file of `berth backup setup`")
+    .option("--host <name>", "for a backup directory: the host that this machine becomes (default: its host name)")
     .addHelpText("after", restoreHelp)
     .action((file: string, options: BackupOptions) => restore(file, options, session));
 }
@@ -70,6 +80,7 @@ async function restore(file: string, options: BackupOptions, session: Session): 
   const { fleet, host, at, stateDir, hasGuests, setAside } = await restoreHost({
     file,
     passphrase: () => oldPassphrase(options, session),
+    ...(await fromDirectory(file, options, session)),
     stateDir: () => stateDirOf(options, session),
     configFile: namedConfig(options, session) ?? (isElsewhere ? null : undefined),
   });
@@ -87,6 +98,18 @@ async function restore(file: string, options: BackupOptions, session: Session): 
     session,
     host,
   );
+}
+
+async function fromDirectory(directory: string, { keyFile, host }: BackupOptions, session: Session) {
+  if (keyFile === undefined) {
+    if (host === undefined && !statSync(directory, { throwIfNoEntry: false })?.isDirectory()) return {};
+    throw new CliError("USAGE", "a restore from a backup directory needs --key-file", {
+      remedy: "Name the key file of `berth backup setup`.",
+    });
+  }
+  const [key, { readHostBackup }] = [await requireKey(keyFile), await import("@berth/agent/backups/host-backups")];
+  const warn = (problem: string) => session.note(`warning: ${problem}.`, "yellow");
+  return { read: () => readHostBackup(resolve(directory), key, host ?? hostname().split(".")[0] ?? "", warn) };
 }
 
 function namedConfig({ config }: BackupOptions, session: Session): string | undefined {

@@ -1,4 +1,5 @@
 import { deadManText, leaseText } from "@berth/agent/status/findings/lease-text";
+import type { GuestBackupItem } from "@berth/agent/status/items/backup-items";
 import type { FindingItem, ReplicationItem, StatusItem } from "@berth/agent/status/items/status-items";
 import { operationItems } from "@berth/agent/status/views/operations";
 import { formatCount, formatDuration } from "@berth/model";
@@ -64,6 +65,7 @@ function facts(status: StatusItem): readonly (readonly [string, string])[] {
     ["Guests", guestsText(status)],
   ];
   if (status.replication !== undefined) rows.push(["Replicas", replicationText(status.replication)]);
+  if (status.backups !== undefined) rows.push(["Backups", backupsText(status.backups.guests)]);
   if (status.acts.length > 0) rows.push(["In progress", actionsText(status)]);
   return [...rows, ...operationLines(status).map((line, at) => [at === 0 ? "Operations" : "", line] as const)];
 }
@@ -107,6 +109,12 @@ function guestsText({ guests }: StatusItem): string {
 function replicationText(items: readonly ReplicationItem[]): string {
   const inSync = items.filter(({ state }) => state === "in-sync");
   return `${inSync.length} of ${formatCount(items.length, "DRBD resource")} in sync`;
+}
+
+function backupsText(guests: readonly GuestBackupItem[]): string {
+  const counts = [...Map.groupBy(guests, ({ state }) => state)].map(([state, { length }]) => `${length} ${state}`);
+  const [oldest] = guests.flatMap(({ state, last_at: last }) => (state === "good" && last) || []).sort();
+  return `${counts.join(", ") || "no guests"}${oldest ? `; the oldest good one is from ${oldest.replace(/\.\d+/, "")}` : ""}`;
 }
 
 function operationLines(status: StatusItem): readonly string[] {

@@ -145,12 +145,15 @@ function openDriver(): Promise<FenceDriver> {
   return driver;
 }
 
-/** The agent may have died while a snapshot or a clone had frozen a guest's file systems. */
+/** The agent may have died while a job had frozen a guest's file systems, or had exported its disks. */
 async function thawGuests(): Promise<void> {
   needsThaw = false;
   if (!settings.uri.startsWith("qemu") || !existsSync(settings.pidDirectory)) return;
-  const thawing = import("@berth/drivers/libvirt/guest-file-systems").then(({ thawAll }) => thawAll(settings.uri));
-  if (!(await thawing.catch(() => false))) needsThaw = true;
+  const results = await Promise.allSettled([
+    import("@berth/drivers/libvirt/guest-file-systems").then(({ thawAll }) => thawAll(settings.uri)),
+    import("@berth/drivers/libvirt/guest-exports").then(({ endAllExports }) => endAllExports(settings.uri)),
+  ]);
+  if (!results.every((result) => result.status === "fulfilled" && result.value)) needsThaw = true;
 }
 
 /**

@@ -1,4 +1,3 @@
-import { setTimeout as delay } from "node:timers/promises";
 import {
   childrenNamed,
   descend,
@@ -14,10 +13,10 @@ import {
   writeXml,
   type XmlElement,
 } from "@berth/domain-xml";
-import { AgentError } from "@berth/runtime/agent-error";
 import type { imageFiles } from "@berth/storage";
-import { type Connection, connect, type Domain, LibvirtError } from "node-libvirt";
+import { type Connection, connect, type Domain } from "node-libvirt";
 import { setClock } from "./guest-clocks.ts";
+import { GuestExports } from "./guest-exports.ts";
 import { GuestFileSystems } from "./guest-file-systems.ts";
 import { GuestMirrors } from "./guest-mirrors.ts";
 import { GuestOverlays } from "./guest-overlays.ts";
@@ -59,14 +58,13 @@ interface QemuDrive {
 }
 
 const noDeadline = { deadlineMs: Number.POSITIVE_INFINITY };
-const progressMs = 250;
-const abortTimeoutMs = 30_000;
 
 /** One-time operations on the images of a QEMU guest. They can take hours, so they have their own connection. */
 export class GuestImages {
   readonly fileSystems: GuestFileSystems;
   readonly overlays: GuestOverlays;
   readonly mirrors: GuestMirrors;
+  readonly exports: GuestExports;
   readonly #libvirt: Connection;
   readonly #domain: Domain;
 
@@ -75,6 +73,7 @@ export class GuestImages {
     this.#domain = domain;
     this.overlays = new GuestOverlays(libvirt, domain);
     this.mirrors = new GuestMirrors(libvirt, domain);
+    this.exports = new GuestExports(libvirt, domain);
     this.fileSystems = new GuestFileSystems(libvirt, domain);
   }
 
@@ -147,70 +146,6 @@ export class GuestImages {
   /** libvirt would also shrink the disk. */
   resize(target: string, bytes: number): Promise<void> {
     return this.#libvirt.domains.blockResize(this.#domain, target, bytes, { bytes: true });
-  }
-
-  /**
-   * Copies disks of the running guest to new qcow2 files, all as they were at the same moment.
-   * @param around encloses that moment
-   */
-  async backUp(
-    files: ReadonlyMap<string, string>,
-    onProgress: (fraction: number) => void,
-    signal: AbortSignal,
-    around = (capture: () => Promise<void>) => capture(),
-  ): Promise<void> {
-    const { domains } = this.#libvirt;
-    const disks = [...files].map(([name, file]) =>
-      newElement("disk", { name, type: "file", backup: "yes" }, [
-        newElement("driver", { type: "qcow2" }),
-        newElement("target", { file }),
-      ]),
-    );
-    const xml = writeXml(newElement("domainbackup", {}, [newElement("disks", {}, disks)]));
-    try {
-      await around(() => domains.beginBackup(this.#domain, xml, null, noDeadline));
-      for (
-        let job = await domains.jobStats(this.#domain);
-        job.type !== "none";
-        job = await domains.jobStats(this.#domain)
-      ) {
-        onProgress(Number(job.params.get("disk_processed")) / Number(job.params.get("disk_total")) || 0);
-        await delay(progressMs, undefined, { signal }).catch(() => signal.throwIfAborted());
-      }
-    } catch (error) {
-      await this.abortBackUp([...files.values()]).catch(() => {});
-      throw error;
-    }
-    const { type, params } = await domains.jobStats(this.#domain, { completed: true });
-    if (type !== "completed")
-      throw new AgentError(
-        "OPERATION_FAILED",
-        `the copy did not complete: ${params.get("errmsg") ?? `the job is ${type}`}`,
-      );
-  }
-
-  /** Ends the guest's backup job if it writes to one of `files`, and waits for that. Any other job continues. */
-  async abortBackUp(files: readonly string[]): Promise<void> {
-    const isWriting = async () => (await this.#backupTargets()).some((file) => files.includes(file));
-    if (!(await isWriting())) return;
-    await this.#libvirt.domains.abortJob(this.#domain).catch(async (error: unknown) => {
-      if (await isWriting()) throw error;
-    });
-    for (const endMs = performance.now() + abortTimeoutMs; await isWriting(); await delay(progressMs))
-      if (performance.now() > endMs)
-        throw new AgentError("OPERATION_FAILED", `QEMU has not yet ended the copy to ${files.join(", ")}`);
-  }
-
-  async #backupTargets(): Promise<readonly string[]> {
-    try {
-      const root = rootOf(await this.#libvirt.domains.backupXml(this.#domain));
-      const disks = childrenNamed(descend(root, "disks") ?? root, "disk");
-      return disks.flatMap((disk) => descend(disk, "target")?.attributes.get("file") ?? []);
-    } catch (error) {
-      if (error instanceof LibvirtError && error.code === "VIR_ERR_NO_DOMAIN_BACKUP") return [];
-      if (await this.isActive()) throw error;
-      return [];
-    }
   }
 
   /** Oldest first. */

@@ -84,6 +84,21 @@ const replica = z.strictObject({
   unmanaged: text.exactOptional(),
 });
 
+const guestBackups = z.object({
+  guest: guestId,
+  /** When its last good backup was made, and since when backups are expected. */
+  lastMs: z.number().exactOptional(),
+  sinceMs: z.number(),
+  /** Why it gets no backup. */
+  excluded: text.exactOptional(),
+  /** Why the last attempt has failed. */
+  problem: text.exactOptional(),
+  damage: text.exactOptional(),
+  /** A good backup was made after the damage was found. */
+  isReplaced: z.literal(true).exactOptional(),
+  leftOut: text.exactOptional(),
+});
+
 export const savedStopSchema = z.object({ serial: counter, by: text, untilMs: counter.exactOptional() });
 const earlierGuest = z.object({
   guest: guestId,
@@ -231,6 +246,17 @@ export const hostReports = {
           }),
         )
         .max(count),
+    },
+  },
+  /** The backups of the guests that the sender is to back up. Its feature also stands for their jobs and setting. */
+  backups: {
+    snapshot: "backups",
+    shape: {
+      version: z.literal(1),
+      isSetUp: z.boolean(),
+      /** Why the sender cannot use the directory. */
+      problem: text.exactOptional(),
+      guests: z.array(guestBackups).max(16 * count),
     },
   },
   "local-states": {

@@ -74,6 +74,13 @@ const table = [
     ["none", "The disk of `env_disk` is built with `cache='none'`. An existing guest keeps its mode."],
   ],
   [
+    "berth_backup",
+    [
+      "off or plain",
+      "off: the guest gets no scheduled backups. plain: its encrypted disks may be backed up without their encryption.",
+    ],
+  ],
+  [
     "libvirt_device",
     [
       "libvirt's XML of one device",
@@ -142,6 +149,8 @@ function readTag(
   switch (tag) {
     case "priority":
       return /^\d\d?$/.test(value) && { priority: Number(value) };
+    case "berth_backup":
+      return (value === "off" || value === "plain") && {};
     case "up":
       return value === "agent" ? { up: value } : /^\d{1,5}$/.test(value) && { up: Number(value) };
     case "agent_timeout": {

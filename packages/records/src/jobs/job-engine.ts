@@ -19,6 +19,7 @@ import {
   compareBallots,
   compareJobs,
   continuesAlone,
+  guestOf,
   isFinished,
   type Job,
   type JobBallot,
@@ -194,10 +195,10 @@ export class JobEngine<J extends Job> {
   *#resume(known: J, survey: Survey): Task {
     const ports = this.#ports;
     const { self, replica, journal, claims, rules, now } = ports;
-    const { id, guests } = known;
+    const { id } = known;
     const runner = yield* this.#examineRunner(known);
     if (runner === "working" || compareJobs(replica.get(id) ?? known, known) !== 0) return;
-    const [guest = ""] = guests;
+    const guest = guestOf(known);
     const remote = claims.mayRunOn(guest, now(), known.hasBegun ? known.beganUnder : undefined);
     const process = remote?.host === known.host ? remote.reason : undefined;
     const facts = { ...survey.hostsOf(guest), process, isRunnerLost: runner === "lost" };
@@ -252,7 +253,7 @@ export class JobEngine<J extends Job> {
   *#run(job: J, term: LeaseTerm | undefined): Task {
     if (this.#isStopped) return;
     const { self, replica, journal, claims, rules, now } = this.#ports;
-    const [guest = ""] = job.guests;
+    const guest = guestOf(job);
     const whyOver = (current: J) => {
       if (compareJobs(replica.get(job.id) ?? current, current) > 0) return "another host has taken the job over";
       const hasLease = term === undefined || rules.continuesTurn(claims.leaseTerm(now())?.number === term.number);

@@ -42,6 +42,13 @@ const traits = {
   "move-disk": {},
   "repair-replicas": {},
   "verify-replicas": {},
+  /** These two change nothing of a guest, so they never count as begun, and wait whenever they have to yield. */
+  "back-up": { runsAnywhere: true },
+  "verify-backups": { runsAnywhere: true },
+  /** Fills new volumes from a backup. */
+  restore: { isReversible: true, runsAnywhere: true },
+  /** Gives a guest that is off its restored disks and firmware state. */
+  "use-restored": { isRepeatable: true, runsAnywhere: true },
 } satisfies Record<string, StepTraits>;
 
 export type StepKind = keyof typeof traits;
@@ -89,6 +96,18 @@ export interface Job extends JobBallot {
   /** Why the job cannot continue now. */
   readonly waitsFor?: string | undefined;
   readonly failure?: JobFailure | undefined;
+}
+
+const backupPrefix = "backup/";
+
+/** A backup has a name of its own, so that it refuses no other job of its guest. */
+export function backupJobName(guest: GuestId): GuestId {
+  return backupPrefix + guest;
+}
+
+/** Returns the guest on whose host the job runs. */
+export function guestOf({ guests: [name = ""] }: Pick<Job, "guests">): GuestId {
+  return name.startsWith(backupPrefix) ? name.slice(backupPrefix.length) : name;
 }
 
 export function isFinished({ phase }: Pick<Job, "phase">): boolean {

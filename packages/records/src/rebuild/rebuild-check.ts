@@ -109,6 +109,8 @@ export class RebuildCheck extends StartCheck {
     if (earlier === undefined) return held === undefined && ports.creationOf(guest) === "before";
     if (ports.creationOf(guest) === "since" && (earlier.record === undefined || this.recordOf(guest) === undefined))
       return false;
+    // Claims exceed the rebuild's epoch, so only a restore from a backup writes a record with it.
+    if (held?.epoch === rebuild.epoch) return false;
     return (held?.epoch ?? 0) <= Math.max(rebuild.epoch, earlier.hasRun ? 0 : (earlier.record?.epoch ?? 0));
   }
 

@@ -11,6 +11,7 @@ import { type FoundDisk, isSameDisk } from "../disks.ts";
 import { inheritedDisk } from "../former-disks.ts";
 import type { PolicyPorts } from "../ports.ts";
 import { extended, type OffState } from "../record-extension.ts";
+import { Refusal } from "../refusal.ts";
 import type { StoredRecord } from "../state-record.ts";
 import { attempt, run, sleep, type Task, type TaskQueues } from "../task.ts";
 import { uuidIn } from "../written-disks.ts";
@@ -139,6 +140,37 @@ export class HomeRecorder {
     if (endsWith("stop", "disk deletion")) ports.endStop(guest);
   }
 
+  /**
+   * Makes this host the home of a guest that a restore has defined here, whichever host was its home before.
+   * @param epochFloor the epoch of a rebuild, or 0 @throws Refusal unless the guest is kept off and runs nowhere
+   */
+  recordRestore(guest: GuestId, epochFloor: number): Task {
+    return this.#deps.queues.inTurn(guest, this.#recordRestore(guest, epochFloor));
+  }
+
+  /** Whether no host owns the guest or is about to start it. */
+  isOff(guest: GuestId): boolean {
+    const view = this.#ports.guest(guest);
+    const isClaimed = view?.owned === true || typeof view?.claim?.owner === "string";
+    return this.isKeptOff(guest) && !isClaimed && !this.#ports.isActive(guest);
+  }
+
+  *#recordRestore(guest: GuestId, epochFloor: number): Task {
+    const ports = this.#ports;
+    const [held, inactive] = [ports.records.get(guest), yield* ports.definition(guest, "inactive")];
+    if (inactive === undefined) throw new Refusal(`${guest} is not defined here`);
+    // Firmware state that the backup lacks must not return from the earlier record.
+    const records = { get: () => held && { ...held, firmware: [] } };
+    const definitions = { inactive, active: inactive };
+    const { content } = yield* describe({ ...ports, records }, guest, definitions, { images: "at home" });
+    const history = { history: { packed: "", revertsTo: [] }, isHistoryDetached: undefined };
+    if (!this.isOff(guest)) throw new Refusal(`${guest} was started meanwhile`);
+    const change = { ...history, off: "stopped", detached: undefined, renamedFrom: undefined } as const;
+    yield* this.#deps.writer.commitRestored(extended(content, change), epochFloor);
+    this.#removed.delete(guest);
+    this.watch(guest);
+  }
+
   stop(): void {
     for (const guest of [...this.#watches.keys()]) this.#unwatch(guest);
   }
@@ -254,7 +286,7 @@ export class HomeRecorder {
     if (!endsWith("state record", isGone ? "disk deletion" : "deletion")) return extended(held, change);
     return extended<Content>(
       { guest, uuid, xml, disks: [], firmware: [] },
-      { off: "deleted", formerUuids: extension?.formerUuids },
+      { off: "deleted", formerUuids: extension?.formerUuids, deletedEpoch: held.epoch },
     );
   }
 

@@ -34,6 +34,8 @@ interface RecorderHooks {
   report(guest: GuestId, error: unknown): void;
 }
 
+const unseenSerials = 100_000;
+
 /** The caller runs one task per guest at a time. */
 export class RecordWriter {
   readonly #ports: RecordWriterPorts;
@@ -90,6 +92,21 @@ export class RecordWriter {
     const content = extended(described, { displaced });
     const record = { ...content, ...(replicas && { replicas }), epoch, serial, host, applied: true };
     if (!isSameValue(record, held)) yield* this.#store({ ...record, serial: serial + 1 });
+  }
+
+  /**
+   * Stores the record of a guest that was restored here. It has the epoch of the last claim, so that the next run
+   * outranks it, and a serial above any that a lost home may have reached meanwhile.
+   */
+  *commitRestored(described: Content, epochFloor: number): Task {
+    const { self, records, guest: viewOf } = this.#ports;
+    const [held, view] = [records.get(described.guest), viewOf(described.guest)];
+    const epoch = Math.max(epochFloor, view?.claim?.epoch ?? 0);
+    const next = nextStateVersion(self, epoch, held, view?.record?.version, view?.requiredRecord);
+    const replicas = held?.replicas?.filter(({ resource }) => placesOf(described).some((at) => at.includes(resource)));
+    const content = extended(described, { displaced: displacedBy(described, held) });
+    const version = { ...next, serial: next.serial + unseenSerials };
+    yield* this.#store({ ...content, ...(replicas?.length && { replicas }), ...version, applied: true });
   }
 
   /** Persists the record before publishing it: after a crash, the voters must not name a record that no host has. */

@@ -2,6 +2,7 @@
 import * as z from "zod";
 import { readOrUndefined } from "../state/read-text.ts";
 import { agentFileShape, type PartialAgentConfig, toAgentConfig } from "./agent-config-file.ts";
+import { type BackupPlan, backupPlanKey, backupPlanSchema } from "./backup-plan.ts";
 import { splitWebhooks, webhookFormats, webhooksMax } from "./notify.ts";
 import { type Pool, poolName, poolSchema } from "./pool.ts";
 
@@ -36,6 +37,7 @@ export interface DeclaredPool {
 export interface FleetValues {
   readonly agent: PartialAgentConfig;
   readonly pools: ReadonlyMap<string, DeclaredPool>;
+  readonly backups?: BackupPlan;
   /** The settings that are ignored, each with the reason. */
   readonly problems: readonly string[];
 }
@@ -55,12 +57,17 @@ const sections = z.object({ notify: agentFileShape.notify, guest_defaults: agent
 export function fleetValues(settings: readonly Pick<FleetSetting, "key" | "value" | "secret">[]): FleetValues {
   const [pools, problems] = [new Map<string, DeclaredPool>(), [] as string[]];
   const content: Record<string, object> = {};
+  let backups: BackupPlan | undefined;
   for (const { key, value, secret } of settings.filter((each) => each.value !== "null")) {
     const [, section = "", name = ""] = /^(\w+)\.(.*)$/s.exec(key) ?? [];
     const report = ({ issues: [issue] }: z.ZodError) => problems.push(`${key}: ${issue?.message}`);
     if (section === "pools") {
       const parse = z.tuple([poolName, poolSchema]).safeParse([name, parsedJson(value)]);
       if (parse.success) pools.set(name, { pool: parse.data[1], key: secret?.text });
+      else report(parse.error);
+    } else if (key === backupPlanKey) {
+      const parse = backupPlanSchema.safeParse(parsedJson(value));
+      if (parse.success) backups = parse.data;
       else report(parse.error);
     } else if (fleetKeys.includes(key)) {
       const given = secretKeys.includes(key) ? secret?.text : parsedJson(value);
@@ -71,7 +78,7 @@ export function fleetValues(settings: readonly Pick<FleetSetting, "key" | "value
       else report(error);
     } else problems.push(`${key}: this release has no such fleet setting`);
   }
-  return { agent: toAgentConfig(sections.parse(content)), pools, problems };
+  return { agent: toAgentConfig(sections.parse(content)), pools, ...(backups && { backups }), problems };
 }
 
 /** The messages of the configuration file would advise `{ file: PATH }`, which the fleet cannot have. */

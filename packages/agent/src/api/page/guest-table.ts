@@ -1,5 +1,6 @@
-import { formatBytes } from "@berth/model";
+import { formatBytes, formatDuration } from "@berth/model";
 import { isStarting } from "../../status/findings/guest-findings.ts";
+import type { BackupStatus } from "../../status/items/backup-items.ts";
 import type { GuestItem } from "../../status/items/status-items.ts";
 import { memoizePerSnapshot } from "../../status/views/memoize.ts";
 import { actionSlot, bar, label, type Tone } from "./components.ts";
@@ -57,6 +58,7 @@ export function guestTable(facts: PageFacts): DataTable<GuestItem> {
           return found && html`${label(found.tone, found.word)}<small>${found.reason}</small>`;
         },
       },
+      ...(facts.status.backups ? [backupColumn(facts.status.backups, Date.parse(facts.status.at))] : []),
       { title: "CPU", value: (copy) => usageOf(copy, facts)?.cpu_percent ?? -1, cell: (copy) => cpuCell(copy, facts) },
       {
         title: "Memory",
@@ -70,6 +72,32 @@ export function guestTable(facts: PageFacts): DataTable<GuestItem> {
         copy.name,
         guestActions(copy, facts).filter((name) => name === "Start" || name === "Stop"),
       ),
+  };
+}
+
+const backupTones = {
+  good: "success",
+  pending: "info",
+  overdue: "danger",
+  failed: "warning",
+  excluded: "neutral",
+  unknown: "warning",
+} as const;
+
+function backupColumn({ guests }: BackupStatus, nowMs: number): DataTable<GuestItem>["columns"][number] {
+  const byGuest = new Map(guests.map((item) => [item.guest, item]));
+  return {
+    title: "Backup",
+    value: ({ name }) => byGuest.get(name)?.last_at ?? "",
+    cell({ name }) {
+      const item = byGuest.get(name);
+      if (item === undefined) return undefined;
+      const isDamaged = item.damage !== null && !item.damage_replaced;
+      const age =
+        item.last_at && `${formatDuration(Math.max(0, Math.round((nowMs - Date.parse(item.last_at)) / 1_000)))} ago`;
+      const mark = isDamaged ? label("danger", "damaged") : label(backupTones[item.state], item.state);
+      return html`${mark}<small>${[age, item.reason].filter(Boolean).join("; ")}</small>`;
+    },
   };
 }
 
@@ -104,5 +132,6 @@ export function guestActions(copy: GuestItem, { status }: PageFacts): readonly (
     runs && hasDestination && "Migrate",
     ...consoles,
     ...(isLocal && copy.state !== "unknown" ? ["Snapshots", "Change", "Attach", "Clone", "Delete"] : []),
+    isLocal && status.backups !== undefined && "Backups",
   ];
 }

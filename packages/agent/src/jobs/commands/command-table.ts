@@ -2,6 +2,7 @@
 import { stepTraits } from "@berth/records/jobs/job";
 import * as z from "zod";
 import { attach } from "./attach.ts";
+import { backUp, verifyBackups } from "./backup.ts";
 import { clone } from "./clone.ts";
 import { deleteGuest } from "./delete.ts";
 import { detach } from "./detach.ts";
@@ -9,6 +10,7 @@ import type { CommandRow } from "./guest-command.ts";
 import { newGuest } from "./new.ts";
 import { deleteVolume } from "./pools.ts";
 import { repairReplicas, verifyReplicas } from "./replicas.ts";
+import { restore } from "./restore.ts";
 import { set } from "./set.ts";
 import { createSnapshot, deleteSnapshot, revertSnapshot } from "./snapshot.ts";
 
@@ -25,6 +27,9 @@ const rows = [
   deleteVolume,
   repairReplicas,
   verifyReplicas,
+  backUp,
+  verifyBackups,
+  restore,
 ] as const;
 
 type Request = (typeof rows)[number]["request"];

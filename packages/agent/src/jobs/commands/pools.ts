@@ -14,9 +14,14 @@ export async function knowsPools(host: string, fleet: FleetAccess): Promise<bool
   return snapshot.pools !== undefined && !membersWithout("fleet-settings", snapshot).includes(host);
 }
 
-/** @throws AgentError REFUSED unless every member has the calls and the jobs of `volume-objects` */
-export async function requireUpgraded(what: string, fleet: FleetAccess, otherwise = ""): Promise<void> {
-  const older = membersWithout("volume-objects", await fleet.snapshot());
+/** @throws AgentError REFUSED unless every member has the calls and the jobs of a feature of release 0.5.0 */
+export async function requireUpgraded(
+  what: string,
+  fleet: Pick<FleetAccess, "snapshot">,
+  otherwise = "",
+  feature: "volume-objects" | "backups" = "volume-objects",
+): Promise<void> {
+  const older = membersWithout(feature, await fleet.snapshot());
   if (older.length > 0)
     throw refusal(
       `${what} needs release 0.5.0 on every host`,

@@ -2,7 +2,7 @@
 
 import { type Host, jobRules, versionHost } from "@berth/claims";
 import { JobToolList } from "@berth/dead-man/job-tools";
-import { isFinished } from "@berth/records/jobs/job";
+import { guestOf, isFinished } from "@berth/records/jobs/job";
 import { JobEngine as Engine, type JobReport } from "@berth/records/jobs/job-engine";
 import type { GuestHosts } from "@berth/records/jobs/job-runner";
 import { reasonOf } from "@berth/runtime/agent-error";
@@ -130,7 +130,7 @@ export class JobEngine implements Service {
     }
     const { job } = report;
     const { phase, waitsFor, failure } = job;
-    const [guest] = job.guests;
+    const guest = guestOf(job);
     const name = `job ${shortId(job)}, \`berth ${job.command}\``;
     const inform = (text: string) => eventLog.write({ level: "info", code: "JOB", guest, command: job.command, text });
     if (report.kind !== "turn-ends") {

@@ -5,6 +5,7 @@ import type { PeerNetwork } from "@berth/p2p/peer-network";
 import { AgentError } from "@berth/runtime/agent-error";
 import { withToolSupervisor } from "@berth/storage";
 import * as z from "zod";
+import { backupCalls } from "../../backups/backup-calls.ts";
 import { Rpc } from "../../core/rpc.ts";
 import { poolCalls, poolTimeoutsMs } from "../../pools/pool-calls.ts";
 import {
@@ -26,6 +27,7 @@ const withId = z.object({ id: z.string() });
 
 const calls = {
   ...poolCalls,
+  ...backupCalls,
   vote: [
     withJob.extend({ promise: ballotSchema.optional() }),
     entrySchema.extend({ isAccepted: z.boolean(), countsIn: z.int().optional() }),
@@ -52,6 +54,7 @@ const calls = {
 
 const timeoutsMs: Partial<Record<keyof typeof calls, number>> = {
   ...poolTimeoutsMs,
+  checkBackups: 150_000,
   read: 3_000,
   endedRun: 3_000,
   start: 50_000,

@@ -1,5 +1,5 @@
 /** Version 1 of a job, as hosts store and send it. */
-import { currentStep, type JobFailure, type StepKind, stepTraits } from "@berth/records/jobs/job";
+import { currentStep, guestOf, type JobFailure, type StepKind, stepTraits } from "@berth/records/jobs/job";
 import { StepDelayed, TurnInterrupted } from "@berth/records/jobs/job-turn";
 import { AgentError, type AgentErrorCode, reasonOf } from "@berth/runtime/agent-error";
 import * as z from "zod";
@@ -111,7 +111,7 @@ export function jobItem(job: GuestJob, progress?: JobProgress): JobItem {
   return {
     id,
     command,
-    guest: guests[0],
+    guest: guestOf(job),
     guests,
     host,
     operator,

@@ -41,6 +41,7 @@ export function createJobServices(deps: Dependencies, source: SnapshotSource) {
   const requests = new JobRequests({ ...parts, jobEngine });
   serveTaskCalls(deps, requests, jobEngine);
   serveInspections(deps);
+  deps.backups.openJobs = () => parts.jobStore.unfinished;
   return {
     requests,
     engine: jobEngine,
@@ -52,10 +53,11 @@ export function createJobServices(deps: Dependencies, source: SnapshotSource) {
 }
 
 function ownFleetAccess(
-  { details, guestTasks, moves, operations, policySigning }: Dependencies,
+  { backups, details, guestTasks, moves, operations, policySigning }: Dependencies,
   source: SnapshotSource,
 ): FleetAccess {
   return {
+    backups,
     snapshot: async () => source.snapshot(),
     rollout: async () => source.rollout?.() ?? source.snapshot(),
     hosts: async () => hostItems(source.snapshot()),

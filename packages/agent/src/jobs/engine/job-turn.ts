@@ -2,6 +2,7 @@
 import { channel } from "node:diagnostics_channel";
 import { setTimeout as delay } from "node:timers/promises";
 import type { JobToolList } from "@berth/dead-man/job-tools";
+import { guestOf } from "@berth/records/jobs/job";
 import type { Recovery } from "@berth/records/jobs/job-run";
 import type { StepPorts, JobTurn as Turn } from "@berth/records/jobs/job-turn";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -78,6 +79,12 @@ export class JobTurn {
     await this.#publish("before");
   }
 
+  /** For a step that leaves nothing to recover, in place of {@link begin}. */
+  async endWait(): Promise<void> {
+    if (this.job.waitsFor !== undefined) await promiseOf(this.#turn.save({ waitsFor: undefined }));
+    await this.#publish("before");
+  }
+
   async save(intent: unknown): Promise<void> {
     await promiseOf(this.#turn.save(this.#withIntent(intent)));
     await this.#publish("during");
@@ -122,7 +129,7 @@ export class JobTurn {
     const waits: Promise<unknown>[] = [];
     stepChannel.publish({
       id,
-      guest: this.guest,
+      guest: guestOf(this.job),
       steps: steps.map(({ kind }) => kind),
       index: this.#index,
       moment,

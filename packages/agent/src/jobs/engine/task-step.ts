@@ -1,5 +1,6 @@
 /** Runs the steps that change images, on the host that has the guest. */
 
+import { guestOf } from "@berth/records/jobs/job";
 import { StepDelayed } from "@berth/records/jobs/job-turn";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { encodeWarning } from "../../core/legacy-text.ts";
@@ -45,18 +46,27 @@ export function taskStep(deps: TaskDependencies, task: GuestTask): StepHandler {
     if ([...(planned.paths ?? []), ...(planned.places ?? [])].some((path) => !step.paths?.includes(path)))
       throw refusal(`the files of ${guest} have changed meanwhile, so nothing was done`, "Repeat the command.");
     if (planned.delay !== undefined) throw new StepDelayed(planned.delay);
-    await turn.begin(planned.intent, planned.isLocal);
+    await (planned.isHarmless ? turn.endWait() : turn.begin(planned.intent, planned.isLocal));
     await planned.run(subjectOf(turn)).catch((error: unknown) => {
+      if (planned.isHarmless && (error instanceof StepDelayed || turn.signal.aborted))
+        throw turn.signal.reason ?? error;
       throw new AgentError("OPERATION_FAILED", `on ${deps.home.self}: ${reasonOf(error)}`);
     });
-    deps.eventLog.write({ level: "info", code: "OPERATOR", guest, text: `${job.operator}: ${taskText(guest, task)}` });
+    deps.eventLog.write({
+      level: "info",
+      code: "OPERATOR",
+      guest: guestOf(job),
+      text: `${job.operator}: ${taskText(guest, task)}`,
+    });
     if (hasVolumes(planned.intent)) deps.spaceMonitor.refresh();
     for (const sentence of planned.results?.() ?? []) turn.log(sentence);
     if (task.kind === "clone") turn.log(`Copying on ${deps.home.self}: 100%`);
   };
   return {
-    perform: (turn) =>
-      withPlannedTask(deps, { guest: turn.guest, task, jobId: turn.job.id }, (planned) => run(turn, planned)),
+    async perform(turn) {
+      await deps.exports.interrupt(turn.guest, `\`berth ${turn.job.command}\` comes first`);
+      await withPlannedTask(deps, { guest: turn.guest, task, jobId: turn.job.id }, (planned) => run(turn, planned));
+    },
     recover: (turn) => recoveryOf(turn).recover(subjectOf(turn), task),
     undo: async (turn) => recoveryOf(turn).undo?.(subjectOf(turn), task),
   };

@@ -25,7 +25,23 @@ export const guestEditSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("clone"), name: text, xml: text, isDown: z.boolean(), hostClass: text.optional() }),
   z.object({ kind: z.literal("resize"), cpus: size, memoryKib: size, diskMib: size }),
   z.object({ kind: z.literal("add-device"), key: text, xml: text }),
-  z.object({ kind: z.literal("move-disks"), disks: z.array(z.object({ key: text, xml: text })) }),
+  /** With `isOptional`, a promise that no command can edit stays as it is. */
+  z.object({
+    kind: z.literal("move-disks"),
+    disks: z.array(z.object({ key: text, xml: text })),
+    isOptional: z.boolean().optional(),
+  }),
+  /** Promises a restored guest as down. `isNew`: no host has run a guest of its UUID. */
+  z.object({
+    kind: z.literal("restore"),
+    xml: text,
+    hostClass: text,
+    /** The bundle that has promised the guest on those hosts. */
+    bundle: text.optional(),
+    meta: z.array(text).readonly(),
+    isNew: z.boolean(),
+  }),
+  z.object({ kind: z.literal("bring-up") }),
   z.object({ kind: z.literal("insert"), key: text, file: text }),
   z.object({ kind: z.enum(["remove-device", "eject"]), key: text }),
   /** The disks of a guest that was deleted earlier have no promise. */
@@ -68,6 +84,29 @@ export async function applyEdit(
     const warning = `The class ${local} exists only in the bundle of ${guest}, so no host may match ${name}. Choose its hosts with --host.`;
     return local === undefined ? edited : { ...edited, warning };
   }
+  if (edit.kind === "restore") {
+    const { xml, hostClass: environmentHost, isNew } = edit;
+    refusePromised(guest, draft.guests);
+    const tags = edit.meta.filter((tag) => !isBuildTag(tag) && !(isNew && tag.trim().startsWith(creationTagName)));
+    const meta = isNew ? [...tags, created(guest)] : tags;
+    const existing = [{ name: guest, type: "kvm", state: "down", meta, xml } as const];
+    const local = edit.bundle && draft.localHostClass({ hostClass: environmentHost, bundle: edit.bundle });
+    if (local)
+      throw refusal(
+        `the class ${local} exists only in the bundle ${edit.bundle}, so no host would match ${guest}`,
+        "Choose its hosts with --host.",
+      );
+    return draft.append([guest], (appending) => importedPolicy({ existing, environmentHost }, appending));
+  }
+  if (edit.kind === "move-disks" && edit.isOptional)
+    return applyEdit(guest, { ...edit, isOptional: false }, draft, config).catch((error: unknown) => {
+      if (!(error instanceof AgentError && error.code === "REFUSED")) throw error;
+      return {
+        content: draft.content,
+        names: [],
+        warning: `The promise keeps naming the old disks: ${error.message}.`,
+      };
+    });
   if (edit.kind === "move-disks" && statedMoves(edit, draft.promiseOf(guest)).length === 0)
     return { content: draft.content, names: [] };
   const isVoid =
@@ -90,7 +129,7 @@ function statedMoves({ disks }: GuestEdit & { kind: "move-disks" }, promise: Gue
 }
 
 function editPromise(
-  edit: Exclude<GuestEdit, { kind: "new" | "clone" }>,
+  edit: Exclude<GuestEdit, { kind: "new" | "clone" | "restore" }>,
   editor: PromiseEditor,
   promise: GuestPromise,
 ): void {
@@ -125,6 +164,9 @@ function editPromise(
           promise,
         );
       });
+      break;
+    case "bring-up":
+      editor.setAttribute("environment_state", "create");
       break;
     case "retire":
       if (isManagedType(promise.type))

@@ -49,9 +49,9 @@ export class PolicyDraft {
   }
 
   /** Returns a class of the guest's `environment_host` that no other bundle can see. */
-  localHostClass({ hostClass, bundle, position: { file } }: GuestPromise): string | undefined {
-    const text = this.load?.sources.get(file) ?? "";
-    const promises = (text.includes("classes") ? parsePolicy(text, file).ast.blocks : [])
+  localHostClass({ hostClass, bundle }: Pick<GuestPromise, "hostClass" | "bundle">): string | undefined {
+    const promises = [...(this.load?.sources ?? [])]
+      .flatMap(([file, text]) => (text.includes("classes") ? parsePolicy(text, file).ast.blocks : []))
       .flatMap((block) =>
         block.kind === "bundle" && block.name.text === bundle.split(":").at(-1) ? block.sections : [],
       )

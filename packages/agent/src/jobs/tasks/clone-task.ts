@@ -12,10 +12,11 @@ import {
 } from "@berth/domain-xml";
 import { formatBytes } from "@berth/model";
 import { imageFiles, runTool } from "@berth/storage";
+import type { ExportedDisks } from "../../backups/disk-exports.ts";
 import { isSharedPath } from "../../policy/shared-path.ts";
+import { withExport } from "./disk-export.ts";
 import { imageDirectory } from "./disk-tasks.ts";
 import { requireSpace, withinReserve } from "./free-space.ts";
-import { withFrozenFileSystems } from "./freeze.ts";
 import { planCreation } from "./job-files.ts";
 import {
   type DiskGuest,
@@ -158,20 +159,15 @@ async function estimate(image: imageFiles.ImageFile, isActive: boolean): Promise
   return isActive || image.format !== "raw" ? bytes : Math.min(bytes, (await imageFiles.sizes(image)).usedBytes);
 }
 
-async function copyDisks(
-  { running }: DiskGuest,
-  copies: readonly Copy[],
-  { onProgress, signal, warn }: TaskControl,
-): Promise<void> {
-  if (running !== undefined)
-    return running.backUp(new Map(copies.map(({ target, to }) => [target, to])), onProgress, signal, (capture) =>
-      withFrozenFileSystems(running, warn, capture),
-    );
-  for (const [index, { file = "", format, to }] of copies.entries())
-    await imageFiles.copy(
-      { path: file, format },
-      to,
-      (fraction) => onProgress((index + fraction) / copies.length),
-      signal,
-    );
+function copyDisks(subject: DiskGuest, copies: readonly Copy[], control: TaskControl): Promise<void> {
+  const copyAll = async (exported: ExportedDisks | undefined, signal: AbortSignal) => {
+    for (const [index, { target, file = "", format, to }] of copies.entries()) {
+      const onProgress = (fraction: number) => control.onProgress((index + fraction) / copies.length);
+      await imageFiles.copy(exported?.get(target) ?? { path: file, format }, to, onProgress, signal);
+    }
+  };
+  const targets = copies.map(({ target }) => target);
+  return subject.running === undefined
+    ? copyAll(undefined, control.signal)
+    : withExport({ ...subject, ...control }, subject.running, targets, copyAll);
 }

@@ -26,6 +26,7 @@ const creation = {
 
 export const diskRecoveries: TaskRecoveries = {
   clone: creation,
+  restore: creation,
   "create-disk": creation,
   "new-disk": creation,
   // The task only checks that an image is free, which may no longer be true.

@@ -35,7 +35,7 @@ export const filesIntent = z.object({
   ),
 });
 
-/** `isBackup` is set if the guest's QEMU writes the files. */
+/** `isBackup` is set if the guest's QEMU takes part in the copy. */
 export const creationIntent = filesIntent.extend({ isBackup: z.boolean() });
 
 export function readIntent<Intent>(schema: z.ZodType<Intent>, { intent }: InterruptedTask): Intent {
@@ -76,7 +76,8 @@ export function creationPorts(subject: Omit<InterruptedTask, "intent">, isBackup
       taskOf(async () => {
         for (const draft of drafts) await endToolsOn(draft);
         await using images = isBackup ? await openIfActive(deps, guest) : undefined;
-        await images?.abortBackUp(drafts);
+        await images?.exports.endCopyTo(drafts);
+        await images?.exports.end();
       }),
     sync: (paths) => taskOf(() => imageFiles.syncWithNames(paths)),
     rename: (draft, path) => taskOf(() => imageFiles.rename(draft, path)),

@@ -3,12 +3,14 @@ import { guestWord } from "@berth/model";
 import { promiseOf } from "../../core/tasks.ts";
 import { defineFirst, dropDetachedDisks, nextDefinition } from "../../guests/definitions/next-definition.ts";
 import type { GuestTask } from "../../guests/guest-calls.ts";
+import { backUp } from "./backup-task.ts";
 import { cloneGuest } from "./clone-task.ts";
 import { deleteDisks } from "./delete-disks.ts";
 import { createDisk, newDisk, useDisk } from "./disk-tasks.ts";
 import { growDisk } from "./grow-disk.ts";
 import { nativeImagesOf, planNativeSnapshot } from "./native-snapshots.ts";
 import { repairReplicas, verifyReplicas } from "./replica-tasks.ts";
+import { restore } from "./restore-task.ts";
 import { createSnapshot, deleteSnapshot, revertSnapshot } from "./snapshot-tasks.ts";
 import {
   isAtHome,
@@ -23,6 +25,8 @@ import {
   type TaskControl,
   type TaskDependencies,
 } from "./task-context.ts";
+import { useRestored } from "./use-restored.ts";
+import { verifyBackups } from "./verify-backups.ts";
 import { deleteVolumes } from "./volume-deletion.ts";
 import { moveToPool } from "./volume-move.ts";
 
@@ -55,6 +59,10 @@ export async function withPlannedTask<Result>(
   if (task.kind === "delete-volumes") return use(await deleteVolumes(deps, guest, task));
   if (task.kind === "repair-replicas") return use(await repairReplicas(deps, task.of ?? guest, task));
   if (task.kind === "verify-replicas") return use(await verifyReplicas(deps, task));
+  if (task.kind === "back-up") return use(await backUp({ deps, guest: task.of, jobId }));
+  if (task.kind === "verify-backups") return use(await verifyBackups(deps, task));
+  if (task.kind === "restore") return use(await restore({ deps, guest, jobId }, task));
+  if (task.kind === "use-restored") return use(useRestored({ deps, guest, jobId }, task));
   requireImages(deps, guest);
   await using running = await openIfActive(deps, guest);
   await requireSettled(deps, guest, running !== undefined);
@@ -80,7 +88,8 @@ export async function withPlannedTask<Result>(
 
 async function requireSettled(deps: TaskDependencies, guest: GuestId, isActive: boolean): Promise<void> {
   const job = (await deps.hypervisors.of(guest)).histories?.jobs(guest)?.name;
-  if (job !== undefined) throw refusal(`${job} of ${guest} is running; try again when it has ended`);
+  if (job !== undefined && !deps.exports.yields(guest))
+    throw refusal(`${job} of ${guest} is running; try again when it has ended`);
   const view = deps.ownership.guest(guest);
   const isSettled = isActive
     ? view?.owned === true && ["running", "suspended"].includes(view.phase)
@@ -108,6 +117,10 @@ async function run(deps: TaskDependencies, guest: GuestId, planned: PlannedTask,
 
 export function taskText(guest: GuestId, task: GuestTask): string {
   if (task.kind === "clone") return `clone ${guest} to ${task.name}`;
+  if (task.kind === "back-up") return `back up ${task.of}`;
+  if (task.kind === "verify-backups") return `verify the backups of ${task.of ?? "all guests"}`;
+  if (task.kind === "restore") return `copy the backup ${task.source.name} to new disks of ${guest}`;
+  if (task.kind === "use-restored") return `restore ${guest} from the backup ${task.source.name}`;
   if (task.kind === "new-disk") return `create the disk of ${guest}`;
   if (task.kind === "delete-volumes") return `delete the volumes of ${guest}`;
   if (task.kind === "repair-replicas" || task.kind === "verify-replicas")

@@ -2,11 +2,15 @@ import { type GuestId, type HostId, isRecordCurrent, versionHost } from "@berth/
 import { disksByTarget, imageFormat, writtenDisks, type XmlElement } from "@berth/domain-xml";
 import { GuestImages } from "@berth/drivers/libvirt/guest-images";
 import { sourceAt } from "@berth/records/disks";
+import type { RebuildKeeper } from "@berth/records/rebuild/rebuild-keeper";
 import type { StartCheck } from "@berth/records/start/start-check";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type DiskSource, diskHost, type InspectedDisk, inspectDisks } from "@berth/storage";
+import type { BackupStore } from "../../backups/backup-store.ts";
+import type { DiskExports } from "../../backups/disk-exports.ts";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
+import type { Service } from "../../core/service.ts";
 import { promiseOf } from "../../core/tasks.ts";
 import { definedXml } from "../../guests/definitions/next-definition.ts";
 import type { GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
@@ -14,6 +18,7 @@ import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
 import type { MigrationRpc } from "../../migration/migration-rpc.ts";
 import type { PoolService } from "../../pools/pool-service.ts";
 import type { DiskAccess } from "../../storage/disk-access.ts";
+import type { GuestMetadata } from "../../storage/records/guest-metadata.ts";
 import type { StateRecordStore } from "../../storage/records/state-record-store.ts";
 import type { StateRecorder } from "../../storage/records/state-recorder.ts";
 
@@ -28,6 +33,10 @@ export interface TaskDependencies
   readonly records: Pick<StateRecordStore, "get" | "guests">;
   readonly startCheck: Pick<StartCheck, "recordOf" | "dataObstacles" | "reverting">;
   readonly recorder: Pick<StateRecorder, "machine" | "aboutToCommit">;
+  readonly backups: BackupStore;
+  readonly exports: Omit<DiskExports, keyof Service>;
+  readonly metadata: Pick<GuestMetadata, "installHistory" | "removeDefinition">;
+  readonly rebuild: { readonly keeper: Pick<RebuildKeeper, "epochFloor" | "awaited" | "isUndecided" | "earlierGuest"> };
   readonly moves: { readonly rpc: Pick<MigrationRpc, "call" | "register"> };
 }
 
@@ -41,6 +50,8 @@ export interface PlannedTask extends TaskPlan {
   readonly isLocal?: boolean;
   /** Why the task cannot begin yet, although nobody has to act. The job waits, and plans it again. */
   readonly delay?: string | undefined;
+  /** The task leaves nothing to recover, and its `run` may throw `StepDelayed` in order to be repeated. */
+  readonly isHarmless?: true;
   run(control: TaskControl): Promise<void>;
   /** What the operator is told once `run` has succeeded. */
   results?(): readonly string[];
@@ -49,7 +60,7 @@ export interface PlannedTask extends TaskPlan {
 export interface TaskControl {
   /** Aborts when the operator cancels, the agent stops or the host loses its lease. */
   readonly signal: AbortSignal;
-  onProgress(fraction: number, activity?: "zeroing" | "copying" | "comparing"): void;
+  onProgress(fraction: number, activity?: "zeroing" | "copying" | "comparing" | "verifying"): void;
   warn(text: string): void;
   /** Replaces the intent at a quorum. Rejects if there is none, or if another host has taken the job over. */
   save(intent: object): Promise<void>;

@@ -10,10 +10,10 @@ import {
 } from "@berth/domain-xml";
 import type { GuestImages } from "@berth/drivers/libvirt/guest-images";
 import { formatBytes } from "@berth/model";
-import { standingOf } from "@berth/records/jobs/storage/replica-repair";
 import { isPoolHost, isSameStorage, type Pool, poolSource } from "@berth/runtime/config/pool";
 import { imageFiles } from "@berth/storage";
 import type { OpenVolume, VolumeMark } from "@berth/storage/volumes";
+import { openAloneIfDegraded, withExport } from "./disk-export.ts";
 import { requireSpace, withinReserve } from "./free-space.ts";
 import { readIntent } from "./job-files.ts";
 import {
@@ -26,10 +26,7 @@ import {
   type TaskOf,
 } from "./task-context.ts";
 import { unusedVolumes } from "./volume-deletion.ts";
-import { evidenceOf } from "./volume-evidence.ts";
 import {
-  awaitMirror,
-  captureAll,
   diskOf,
   endMirrors,
   type GuestVolume,
@@ -165,7 +162,7 @@ export async function createVolume(
   };
 }
 
-async function copyInto(
+export async function copyInto(
   { deps, onProgress, signal }: RunningTask,
   from: Omit<OpenVolume, symbol>,
   { pool, name }: GuestVolume,
@@ -173,19 +170,6 @@ async function copyInto(
   const volumes = deps.pools.volumes(pool);
   await using to = await volumes.open(name);
   await imageFiles.copyInto(from, to, onProgress, signal, volumes.capabilities.bytesPerSecond);
-}
-
-/** A guest that is off can leave a pool whose other host is gone, but only with this host's current replica. */
-async function openAloneIfDegraded(
-  deps: TaskDependencies,
-  { pool, name }: GuestVolume,
-): Promise<OpenVolume | undefined> {
-  const { mirror } = deps.pools.volumes(pool);
-  const why = mirror?.whyNotInSync(name);
-  if (mirror === undefined || why === undefined) return undefined;
-  const standing = standingOf(deps.home.self, await evidenceOf(deps, name));
-  if (standing === "current" || standing === "unrecorded") return mirror.openAlone(name);
-  throw refusal(`${why}, and the one on ${deps.home.self} is not known to be current`);
 }
 
 /** Describes the volume that takes a copy of the disk. */
@@ -232,36 +216,31 @@ export async function copyDisksTo(
   volumes: readonly NewVolume[],
 ): Promise<void> {
   const { deps } = job;
-  await createAndFill(job, volumes, async ({ signal, onProgress }) => {
-    for (const [index, volume] of volumes.entries()) {
-      const part = {
-        ...job,
-        signal,
-        onProgress: (fraction: number) => onProgress((index + fraction) / volumes.length),
-      };
-      if (running !== undefined) {
-        await beginMirror(deps, running, volume);
-        await awaitMirror(running, volume, part);
-        continue;
-      }
-      const disk = disks.find(({ target }) => target === volume.target) as TaskDisk;
-      const original = volumeOf(deps, disk);
-      await using opened =
-        original &&
-        ((await openAloneIfDegraded(deps, original)) ?? (await deps.pools.volumes(original.pool).open(original.name)));
-      await copyInto(part, opened ?? { path: disk.file ?? "", format: disk.format }, volume);
-    }
-    if (running !== undefined)
-      await captureAll(
-        job,
-        running,
-        volumes.map(
-          ({ target }) =>
-            () =>
-              running.mirrors.end(target),
+  const copyEach = async (
+    { signal, onProgress }: RunningTask,
+    copy: (volume: NewVolume, part: RunningTask) => Promise<void>,
+  ) => {
+    for (const [index, volume] of volumes.entries())
+      await copy(volume, { ...job, signal, onProgress: (fraction) => onProgress((index + fraction) / volumes.length) });
+  };
+  const copyStopped = async (volume: NewVolume, part: RunningTask) => {
+    const disk = disks.find(({ target }) => target === volume.target) as TaskDisk;
+    const original = volumeOf(deps, disk);
+    await using opened =
+      original &&
+      ((await openAloneIfDegraded(deps, original)) ?? (await deps.pools.volumes(original.pool).open(original.name)));
+    await copyInto(part, opened ?? { path: disk.file ?? "", format: disk.format }, volume);
+  };
+  const targets = volumes.map(({ target }) => target);
+  await createAndFill(job, volumes, (filling) =>
+    running === undefined
+      ? copyEach(filling, copyStopped)
+      : withExport(filling, running, targets, (exported, signal) =>
+          copyEach({ ...filling, signal }, (volume, part) =>
+            copyInto(part, exported.get(volume.target) as imageFiles.ImageFile, volume),
+          ),
         ),
-      );
-  });
+  );
   for (const volume of volumes) await seal(job, volume, false);
 }
 

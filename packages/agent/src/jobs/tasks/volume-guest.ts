@@ -89,7 +89,7 @@ export function resume(job: RunningTask): Promise<void> {
 
 export async function release(job: RunningTask): Promise<void> {
   await resume(job);
-  await ifActive(job, (images) => thaw(images, job.warn));
+  await ifActive(job, (images) => thaw(images, job.warn).then(() => images.exports.end()));
 }
 
 /** Captures each disk. Several disks show the same moment only if the guest does not execute in between. */

@@ -15,6 +15,7 @@ const creation = {
 export const volumeRecoveries: TaskRecoveries = {
   "new-disk": creation,
   "create-disk": creation,
+  restore: creation,
   // A clone may also have a file, for its UEFI variables. That is made last, so its recovery decides.
   clone: {
     async recover(interrupted, task) {

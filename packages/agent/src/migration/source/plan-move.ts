@@ -110,7 +110,9 @@ async function planTo(
     const { transport } = method;
     const job = await runningJob(context, guest);
     const remarks = [
-      job && `${job} is running, and it migrates only after that has ended`,
+      context.exports.yields(guest)
+        ? "its backup is ended, and repeated afterward"
+        : job && `${job} is running, and it migrates only after that has ended`,
       ...(method.running.privateNetworks ?? []).map(
         (name) => `network ${name} has no uplink, so it reaches only the guests that are on ${to} too`,
       ),

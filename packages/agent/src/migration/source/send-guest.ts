@@ -30,6 +30,7 @@ export async function sendGuest(departure: Departure, mover: MigrationDriver, op
     const Failure = how === "boot" && options.boots !== false ? MustBoot : AgentError;
     return new Failure("OPERATION_INVALID", `${why}; to migrate it live, ${remedy}`);
   };
+  await context.exports.interrupt(guest, `${guest} moves to ${to}`);
   const job = await runningJob(context, guest);
   if (job !== undefined) throw new AgentError("OPERATION_INVALID", `${job} is running, and must end first`);
   departure.involvesDestination = true;

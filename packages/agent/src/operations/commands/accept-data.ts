@@ -11,7 +11,7 @@ export const acceptData = operation({
   describe: ({ guest, overlay }) => `accept other data for ${guest}${overlay ? ", with its unrecorded overlay" : ""}`,
   validate({ guest, overlay }, { snapshot, host }) {
     const { view, claim, adverts } = requireGuest(guest, snapshot);
-    refuseDuringJob(guest, snapshot, ({ step }) => step === "revert-snapshot");
+    refuseDuringJob(guest, snapshot, ({ step }) => step === "revert-snapshot" || step === "use-restored");
     const obstacle = obstacleOn(host, guest, snapshot, "accept-data");
     if (obstacle !== undefined) throw refusal(`${host} would not take ${guest}: ${obstacle}`);
     // The last advert of a silent host counts while that host demonstrably keeps its lease.

@@ -47,7 +47,7 @@ export const start = operation({
   validate({ guest, operator: by }, { snapshot }) {
     const isStopped = stoppedOf(snapshot, guest) !== undefined;
     if (!isStopped) requireGuest(guest, snapshot);
-    refuseDuringJob(guest, snapshot, ({ step }) => step === "revert-snapshot");
+    refuseDuringJob(guest, snapshot, ({ step }) => step === "revert-snapshot" || step === "use-restored");
     requireVoters("start guests", "start", snapshot);
     const steps = [{ kind: "stop", guest, by, forMs: 0, stamp: snapshot.wallClockMs } as const];
     if (isStopped) return { steps };

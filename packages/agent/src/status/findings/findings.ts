@@ -7,6 +7,7 @@
  */
 
 import type { FindingItem } from "../items/status-items.ts";
+import { damagedBackups, overdueBackups } from "./backup-findings.ts";
 import { mayRunNowhere, runsNowhere } from "./failover-findings.ts";
 import type { FindingInput, FindingRule } from "./finding.ts";
 import * as guests from "./guest-findings.ts";
@@ -190,6 +191,21 @@ export const findingRules = {
     title: "Storage is nearly full",
     whatToDo: "Free or add space, or use `berth set GUEST --pool NAME`. Guests pause when their storage is full.",
     find: pools.storesNearlyFull,
+  },
+  BACKUP_OVERDUE: {
+    level: "today",
+    alert: { of: "fleet", after: "15m" },
+    title: "Guests without a current backup",
+    whatToDo: "Fix what each line names. Berth tries again each hour, and `berth backup create GUEST` does so now.",
+    find: overdueBackups,
+  },
+  BACKUP_DAMAGED: {
+    level: "today",
+    alert: { of: "fleet", after: "5m" },
+    title: "Damaged backups",
+    whatToDo:
+      "Check the backup storage. `berth backup create GUEST` begins a new chain, and the damaged backups expire as usual.",
+    find: damagedBackups,
   },
   POOL_FAILING: {
     level: "today",

@@ -3,7 +3,8 @@ import { atMost, type FindingInput, type FindingResult } from "./finding.ts";
 
 export function waitingJobs({ status: { jobs = [] } }: FindingInput): FindingResult | undefined {
   return describe(
-    jobs.filter(({ state }) => state === "waiting"),
+    // A backup waits whenever it yields. Its own finding says when that has lasted too long.
+    jobs.filter(({ state, step }) => state === "waiting" && step !== "back-up"),
     "waits",
     "wait",
   );

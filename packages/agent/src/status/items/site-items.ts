@@ -1,5 +1,6 @@
 /** API items of shutdowns, maintenance and notifications. They are sent as JSON, so their field names are fixed. */
 import type { MaintenanceSlot } from "@berth/claims";
+import type { BackupStatus } from "./backup-items.ts";
 
 export interface ShutdownItem {
   /** False if only this host is powering off. */
@@ -74,5 +75,7 @@ export interface SiteStatus {
   /** Commands that a host executes when it returns. */
   readonly stored_orders?: readonly Readonly<Record<"host" | "command" | "operator", string>>[];
   readonly pools?: readonly PoolItem[];
+  /** Absent unless backups are set up. */
+  readonly backups?: BackupStatus;
   readonly failing_receivers?: readonly ReceiverItem[];
 }

@@ -2,6 +2,7 @@ import { brokenRules, decodeHostAdvert, type HostSummary, type MaintenanceSlot }
 import { timeOfDay } from "../../membership/holds.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { MaintenanceItem, ShutdownItem, SiteStatus } from "../items/site-items.ts";
+import { backupStatus } from "./backups.ts";
 import { poolItems } from "./pools.ts";
 import { reachabilityByHost, seconds } from "./reachability.ts";
 
@@ -19,9 +20,10 @@ export function siteStatus(snapshot: AgentSnapshot): SiteStatus {
   const orders = storedOrders
     .filter(({ command }) => !command.startsWith("un"))
     .map(({ host, command, operator }) => ({ host, command, operator }));
-  const pools = poolItems(snapshot);
+  const [pools, backups] = [poolItems(snapshot), backupStatus(snapshot)];
   return {
     ...(pools.length > 0 && { pools }),
+    ...(backups && { backups }),
     ...(shutdown && { shutdown: shutdownItem(shutdown) }),
     ...(quorumLeftWith && { quorum_left_with: quorumLeftWith }),
     ...(maintenance && { maintenance: maintenanceItem(maintenance, snapshot) }),

@@ -17,7 +17,7 @@ const fileBytesMax = 128 * 1024 * 1024;
 /** Limit on the compressed and encoded state per path, so that a record fits into one notice. */
 const encodedMax = 180_000;
 /** Not copied: swtpm's lock, its unfinished writes, and volatile migration state that must not resume at boot. */
-const transientTpmFile = /^\.|^TMP|\.volatilestate$/;
+export const transientTpmFile = /^\.|^TMP|\.volatilestate$/;
 
 export async function inspectFirmware(
   locations: readonly FirmwareLocation[],

@@ -44,6 +44,7 @@ const extensionSchema: z.ZodType<RecordExtension> = z.looseObject({
   displaced: z.array(displaced).exactOptional(),
   formerNames: texts.exactOptional(),
   renamedFrom: text.exactOptional(),
+  deletedEpoch: z.int().exactOptional(),
 });
 
 export function encodeRecord<Record extends StateRecord>({ extension, ...record }: Record) {

@@ -1,0 +1,50 @@
+import { backupJobName } from "@berth/records/jobs/job";
+import * as z from "zod";
+import type { BackupAccess, FleetAccess } from "../../operations/fleet-access.ts";
+import { refusal } from "../../operations/host-checks.ts";
+import { name } from "../../operations/operation.ts";
+import { commandRow, onGuest, planTask } from "./guest-command.ts";
+import { requireUpgraded } from "./pools.ts";
+import { guestHosts, RemoteGuest } from "./remote-guest.ts";
+
+/** @throws AgentError REFUSED unless every member knows the jobs of backups, and this host can read them */
+export async function requireBackups(fleet: FleetAccess): Promise<BackupAccess> {
+  await requireUpgraded("this command", fleet, "", "backups");
+  const [{ self }, { up }] = [await fleet.snapshot(), await guestHosts(fleet)];
+  if (fleet.backups === undefined) throw refusal(`the release on ${self} has no backups`, "Upgrade Berth there.");
+  if (!up.includes(self)) throw refusal(`${self} is a witness or an observer`, "Run this on a host that runs guests.");
+  return fleet.backups;
+}
+
+export const backUp = commandRow({
+  ...onGuest("back-up", {}),
+  summary: "Backs a guest up now. It yields to the guest's other jobs, starts and moves, and then begins again.",
+  right: "root",
+  text: ({ guest }) => `backup create ${guest}`,
+  guests: ({ guest }) => [backupJobName(guest)],
+  steps: () => ["back-up"],
+  async plan({ guest: of }, { fleet }) {
+    (await requireBackups(fleet)).directory();
+    const guest = await RemoteGuest.find(of, fleet);
+    const { plan, step } = await planTask(guest, { kind: "back-up", of });
+    return { host: guest.host, sentences: plan.sentences, steps: [step] };
+  },
+});
+
+export const verifyBackups = commandRow({
+  request: z.strictObject({ kind: z.literal("verify-backups"), guest: name.optional() }),
+  summary: "Compares the backups of a guest, or of all, with their digests. It fails if any is damaged.",
+  right: "root",
+  text: ({ guest }) => `backup verify${guest === undefined ? "" : ` ${guest}`}`,
+  guests: ({ guest = "" }) => [`verification/${guest}`],
+  steps: () => ["verify-backups"],
+  async plan({ guest: of }, { fleet }) {
+    (await requireBackups(fleet)).directory();
+    const { self } = await fleet.snapshot();
+    const { plan, step } = await planTask(new RemoteGuest(of ?? "backups", self, fleet), {
+      kind: "verify-backups",
+      of,
+    });
+    return { host: self, sentences: plan.sentences, steps: [step] };
+  },
+});

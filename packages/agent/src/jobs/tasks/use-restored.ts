@@ -1,0 +1,114 @@
+/**
+ * The second part of a restore: it defines a guest that is off on its new disks, gives it its firmware state, and makes
+ * this host its home. Every step can be repeated, on any host, and all that the guest had before is kept.
+ */
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import {
+  firmwareLocations,
+  leftDisksElement,
+  leftDisksNote,
+  parseXml,
+  writeInline,
+  writtenDisks,
+} from "@berth/domain-xml";
+import { firmwareNames } from "@berth/records/start/firmware";
+import { hasRunOn } from "@berth/records/start/outdated-copy";
+import type { StoredRecord } from "@berth/records/state-record";
+import { uuidIn } from "@berth/records/written-disks";
+import type { InspectedDisk } from "@berth/storage";
+import { replaceFirmwareFiles } from "../../backups/firmware-files.ts";
+import { promiseOf, taskOf } from "../../core/tasks.ts";
+import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
+import { definedXml } from "../../guests/definitions/next-definition.ts";
+import { saveCopies } from "../../storage/records/guest-metadata.ts";
+import { openBackup, openFirmware } from "./restore-task.ts";
+import { SnapshotGuest } from "./snapshot-guest.ts";
+import { type DiskGuest, inspect, type PlannedTask, refusal, type TaskOf } from "./task-context.ts";
+
+type Subject = Pick<DiskGuest, "deps" | "guest" | "jobId">;
+
+export function useRestored(subject: Subject, task: TaskOf<"use-restored">): PlannedTask {
+  const sentences: string[] = [];
+  return {
+    sentences: [],
+    run: (control) =>
+      SnapshotGuest.run({ ...subject, ...control }, (guest) =>
+        taskOf(async () => void sentences.push(...(await switchGuest(guest, task)))),
+      ),
+    results: () => sentences,
+  };
+}
+
+async function switchGuest(subject: SnapshotGuest, task: TaskOf<"use-restored">): Promise<readonly string[]> {
+  const { job } = subject;
+  const { deps, guest } = job;
+  const { home } = deps.recorder.machine;
+  const parse = parseXml(task.xml);
+  if (!parse.ok) throw refusal("the job's definition of the guest is damaged");
+  const held = deps.records.get(guest);
+  const restored = writtenDisks(parse.root).filter(({ source }) => source.place.includes(job.jobId.slice(0, 8)));
+  // The operator may have given the job's stop up, and started the guest on the restored state.
+  if (held !== undefined && restored.some(({ source }) => hasRunOn(held, source.place))) return [];
+  await subject.until(`${guest} is not off, or its promise has not arrived`, async () => {
+    const isPromised = deps.backups.guest(guest) !== undefined;
+    return isPromised && home.isOff(guest) && deps.ownership.mayRunOn(guest) === undefined;
+  });
+  const states = task.keepsFirmware ? held?.firmware : await openFirmware(job, (await openBackup(task.source)).saved);
+  const locations = firmwareLocations(parse.root);
+  const found = await inspect(
+    deps,
+    locations.map(({ path }) => path),
+  );
+  if (held !== undefined) await saveRecord(job, held);
+  job.check();
+  await define(subject, task, held);
+  const sentences: string[] = [];
+  for (const [index, location] of locations.entries()) {
+    const { files } = states?.find((state) => state?.kind === location.kind) ?? {};
+    // Newer state on shared storage is not in the record.
+    if (task.keepsFirmware && (files === undefined || (found[index]?.status.is === "present" && held?.applied)))
+      continue;
+    job.check();
+    const kept = await replaceFirmwareFiles(location, found[index] as InspectedDisk, files);
+    if (kept !== undefined)
+      sentences.push(`${kept} on ${deps.home.self} has the former ${firmwareNames[location.kind]}.`);
+  }
+  job.check();
+  await promiseOf(home.recordRestore(guest, deps.rebuild.keeper.epochFloor(guest, "quorum") ?? 0));
+  // No claim names the record of a guest that is off, so another host could otherwise start it on its old disks.
+  await subject.until("the other hosts have not got the guest's record", async () => {
+    const record = deps.records.get(guest);
+    return record !== undefined && deps.pools.records.hasSpread(guest, record);
+  });
+  return sentences;
+}
+
+/** The record has the former definition and firmware state, even if the guest's last host is gone. */
+async function saveRecord({ deps, jobId }: Subject, record: StoredRecord): Promise<void> {
+  const path = join(await saveCopies(deps.config.stateDir, record.uuid, []), `record-before-${jobId.slice(0, 8)}.json`);
+  await writeFile(path, JSON.stringify({ version: 1, record }), { mode: 0o600, flush: true, flag: "wx" }).catch(
+    (error: NodeJS.ErrnoException) => {
+      if (error.code !== "EEXIST") throw error;
+    },
+  );
+}
+
+async function define(subject: SnapshotGuest, task: TaskOf<"use-restored">, held: StoredRecord | undefined) {
+  const { deps, guest } = subject.job;
+  const [uuid, defined] = [uuidIn(task.xml), await definedXml(deps, guest)];
+  if (defined !== undefined && uuidIn(defined) !== uuid)
+    await deps.metadata.removeDefinition({ name: guest, uuid: uuidIn(defined) });
+  const hypervisor = await deps.hypervisors.of(guest);
+  const reason = `it is restored from the backup ${task.source.name}`;
+  await hypervisor.perform({ kind: "define-domain", domain: guest, xml: task.xml, tag: "next boot", reason });
+  // Snapshots and checkpoints belong to the old disks.
+  await deps.metadata.installHistory(guest, "", "replace");
+  const note = writeInline(leftDisksElement(task.left));
+  if (task.left.length > 0) await promiseOf(subject.withImages((images) => images.setNote(leftDisksNote, note)));
+  // Convergence then takes the new disks for an operator's change, and applies only later changes of the policy.
+  const [definitions, policy] = [new AppliedDefinitions(deps.config), held?.uuid === uuid ? held.policy : undefined];
+  if (task.mode === "replace" && held !== undefined && policy !== undefined)
+    definitions.put(uuid, { stated: policy.stated, applied: policy.applied ?? held.xml });
+  else definitions.forget(uuid);
+}

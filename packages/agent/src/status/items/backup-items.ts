@@ -1,0 +1,44 @@
+/** API items of backups. They are sent as JSON, so their field names are fixed. */
+
+export interface BackupItem {
+  /** The guest's name at that time. */
+  readonly guest: string;
+  readonly name: string;
+  readonly created_at: string;
+  readonly kind: "full" | "incremental";
+  /** What its own files take. */
+  readonly bytes: number;
+  /** `unverified`: its digests have not been compared since it was written. */
+  readonly state: "verified" | "unverified" | "damaged";
+  readonly problem: string | null;
+  /** False if the guest was deleted, or another one has its name now. */
+  readonly of_present_guest: boolean;
+  readonly left_out: readonly string[];
+  readonly path: string;
+}
+
+export interface CoverageItem {
+  readonly guest: string;
+  /** Why the guest gets no scheduled backups. */
+  readonly excluded: string | null;
+}
+
+export interface GuestBackupItem {
+  readonly guest: string;
+  /** `pending`: its first backup is not due yet. `unknown`: no host reports on it. */
+  readonly state: "good" | "pending" | "overdue" | "failed" | "excluded" | "unknown";
+  /** The time of its last good backup. */
+  readonly last_at: string | null;
+  /** Why it is excluded, or why its last backup has failed. */
+  readonly reason: string | null;
+  readonly damage: string | null;
+  /** True if a good backup is newer than the damaged one. */
+  readonly damage_replaced: boolean;
+  readonly left_out: string | null;
+}
+
+export interface BackupStatus {
+  readonly guests: readonly GuestBackupItem[];
+  /** The hosts that cannot use the directory. */
+  readonly problems: readonly Readonly<Record<"host" | "reason", string>>[];
+}

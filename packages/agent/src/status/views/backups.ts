@@ -1,0 +1,44 @@
+import type { Report } from "@berth/p2p/schemas/host-reports";
+import { isOverdue } from "@berth/records/backups/schedule";
+import type { AgentSnapshot } from "../agent-snapshot.ts";
+import type { BackupStatus, GuestBackupItem } from "../items/backup-items.ts";
+import { memoizePerSnapshot } from "./memoize.ts";
+import { reachabilityByHost } from "./reachability.ts";
+
+type GuestState = Report<"backups">["guests"][number];
+
+/** Undefined unless backups are set up. Ages are computed here, so the last report of a lost host grows old too. */
+export const backupStatus = memoizePerSnapshot((snapshot: AgentSnapshot): BackupStatus | undefined => {
+  const isReachable = (host: string) => host === snapshot.self || reachabilityByHost(snapshot).get(host)?.isReachable;
+  const reports = [...(snapshot.backups ?? [])].sort(([a], [b]) => Number(isReachable(a)) - Number(isReachable(b)));
+  if (reports.at(-1)?.[1].isSetUp !== true) return undefined;
+  // Later entries win, and those are from reachable hosts.
+  const states = new Map(reports.flatMap(([, { guests }]) => guests.map((state) => [state.guest, state] as const)));
+  const { promises, guarded } = snapshot.policy;
+  const names = [...promises, ...guarded].flatMap(({ kind, name, state }) =>
+    kind === "guest" && state !== "delete" ? name : [],
+  );
+  return {
+    guests: [...new Set(names)].map((guest) => itemOf(guest, states.get(guest), snapshot.wallClockMs)),
+    problems: reports.flatMap(([host, { problem }]) => (problem && isReachable(host) ? { host, reason: problem } : [])),
+  };
+});
+
+function itemOf(guest: string, state: GuestState | undefined, nowMs: number): GuestBackupItem {
+  return {
+    guest,
+    state: state === undefined ? "unknown" : verdictOf(state, nowMs),
+    last_at: state?.lastMs === undefined ? null : new Date(state.lastMs).toISOString(),
+    reason: state?.excluded ?? state?.problem ?? null,
+    damage: state?.damage ?? null,
+    damage_replaced: state?.isReplaced === true,
+    left_out: state?.leftOut ?? null,
+  };
+}
+
+function verdictOf(state: GuestState, nowMs: number): GuestBackupItem["state"] {
+  if (state.excluded !== undefined) return "excluded";
+  if (isOverdue(state, nowMs)) return "overdue";
+  if (state.problem !== undefined) return "failed";
+  return state.lastMs === undefined ? "pending" : "good";
+}

@@ -1,0 +1,110 @@
+import type { BackupItem } from "@berth/agent/status/items/backup-items";
+import { formatBytes } from "@berth/model";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { Command } from "commander";
+import { forEachGuest } from "../backups/for-each-guest.ts";
+import type { SetupOptions } from "../backups/set-up.ts";
+import { addSourceOptions, readSource, type SourceOptions } from "../backups/source-options.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { addOutputOptions, outputChoice } from "../core/options.ts";
+import { parseGuest } from "../core/resource-name.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
+import { addChangeOptions } from "../guests/change-options.ts";
+import { asOwnError } from "../guests/fleet-access.ts";
+import { runJob } from "../guests/run-job.ts";
+import { addFleetOptions } from "../membership/fleet-options.ts";
+import type { ListView } from "../output/list-view.ts";
+import { addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
+import type { SignOptions } from "../policy/sign.ts";
+
+export function define(command: Command, session: Session): void {
+  const setUp = () => import("../backups/set-up.ts");
+  addFleetOptions(addOutcomeOption(command.command("setup")))
+    .summary("back every guest and host up daily")
+    .description("Backs every guest and host up daily, or changes how. This needs the fleet key.")
+    .argument("<directory>", "an existing directory that every host which runs guests has mounted")
+    .option("--key-file <file>", "the recovery key; a file that does not exist is created")
+    .option("--at <time>", "when the backups begin, by each host's local time (default: 02:00)")
+    .option("--keep-days <days>", "how long backups stay (default: 30)")
+    .option("--keep-months <months>", "also keep the full backups of this many months (default: 0)")
+    .option("--scratch <directory>", "a local directory for what guests overwrite meanwhile (default: libvirt's)")
+    .option("--anyway", "proceed although some hosts cannot use the directory")
+    .action(async (path: string, options: SetupOptions) => (await setUp()).setUpBackups(path, options, session));
+  addFleetOptions(addOutcomeOption(command.command("disable")))
+    .summary("end the daily backups, and keep those that exist")
+    .description("Ends the daily backups, and keeps those that exist. This needs the fleet key.")
+    .action(async (options: SetupOptions) => (await setUp()).disableBackups(options, session));
+  addChangeOptions(command.command("create"))
+    .summary("back a guest up now")
+    .description("Backs a guest up now, or all guests one after the other.")
+    .argument("[guest]", "guest/NAME or NAME (default: every guest that is not excluded)")
+    .action((text: string | undefined, options: SignOptions) => create(text, options, session));
+  addAgentOptions(addOutputOptions(addSourceOptions(command.command("list"))))
+    .summary("list backups")
+    .description("Lists the backups of a guest, or the last one of every guest, including deleted ones.")
+    .argument("[guest]", "guest/NAME or NAME")
+    .action((text: string | undefined, options: ListOptions) => list(text, options, session));
+  addChangeOptions(command.command("verify"))
+    .summary("compare backups with their digests")
+    .description("Reads the backups of a guest, or all, and fails if any is damaged. Berth also does that weekly.")
+    .argument("[guest]", "guest/NAME or NAME")
+    .action(async (text: string | undefined, options: SignOptions) => {
+      const guest = text === undefined ? undefined : parseGuest(text);
+      await runJob({ kind: "verify-backups", guest }, options, session);
+      const target = guest === undefined ? "fleet" : `guest/${guest}`;
+      if (!options.dryRun) await printOutcomes([{ act: "backup verify", target, outcome: "done" }], options, session);
+    });
+}
+
+type ListOptions = AgentOptions & OutputChoice & SourceOptions;
+
+async function create(text: string | undefined, options: SignOptions, session: Session): Promise<void> {
+  const done: string[] = [];
+  const backUp = async (guest: string) => {
+    await runJob({ kind: "back-up", guest }, options, session);
+    if (!options.dryRun) done.push(guest);
+  };
+  const failed = await (text === undefined
+    ? forEachGuest(await includedGuests(options, session), session, backUp)
+    : backUp(parseGuest(text)));
+  const outcomes = done.map((guest) => ({ act: "backup create", target: `guest/${guest}`, outcome: "done" }) as const);
+  await printOutcomes(outcomes, options, session);
+  if (failed) throw new AgentError("OPERATION_FAILED", `no backup was made of ${failed}`);
+}
+
+async function includedGuests(options: AgentOptions, session: Session): Promise<readonly string[]> {
+  const client = await connect(options, session);
+  // This fails unless backups are set up and their directory responds.
+  await client.backupList({}).catch(asOwnError);
+  const { items } = await client.backupCoverage();
+  for (const { guest, excluded } of items) if (excluded !== null) session.note(`${guest} is left out: ${excluded}.`);
+  return items.flatMap(({ guest, excluded }) => (excluded === null ? guest : []));
+}
+
+async function list(text: string | undefined, options: ListOptions, session: Session): Promise<void> {
+  const [client, { from, key }] = [await connect(options, session), await readSource(options)];
+  const fleet = key && { fleet: key.fleet, foundingKey: key.foundingKey };
+  const guest = text === undefined ? undefined : parseGuest(text);
+  const { items, asSeenBy } = await client.backupList({ guest, from, fleet }).catch(asOwnError);
+  await session.list(backupView, items, outputChoice(options), { asSeenBy });
+  if (guest !== undefined || (from ?? key) !== undefined) return;
+  for (const { guest: name, excluded } of (await client.backupCoverage()).items)
+    if (excluded !== null) session.note(`${name} is left out: ${excluded}.`);
+    else if (!items.some((each) => each.guest === name && each.of_present_guest))
+      session.note(`${name} has no backup yet.`);
+}
+
+const backupView: ListView<BackupItem> = {
+  kind: "BackupList",
+  columns: [
+    { title: "GUEST", cell: ({ guest, of_present_guest: isPresent }) => (isPresent ? guest : `${guest} (former)`) },
+    { title: "BACKUP", cell: ({ name }) => name },
+    { title: "KIND", cell: ({ kind }) => kind },
+    { title: "SIZE", cell: ({ bytes }) => formatBytes(bytes) },
+    { title: "STATE", cell: ({ state }) => state },
+    { title: "NOTE", cell: ({ problem, left_out: leftOut }) => problem ?? (leftOut.join(" ") || "-") },
+    { title: "PATH", wide: true, cell: ({ path }) => path },
+  ],
+  name: ({ name }) => name,
+  json: (item) => item,
+};

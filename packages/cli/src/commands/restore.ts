@@ -1,0 +1,110 @@
+import type { CommandOf } from "@berth/agent/jobs/commands/command-table";
+import type { Command } from "commander";
+import { forEachGuest } from "../backups/for-each-guest.ts";
+import { addSourceOptions, readSource, type SourceOptions } from "../backups/source-options.ts";
+import { connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { confirmAction, confirmLoss } from "../core/confirm.ts";
+import { parseTime } from "../core/period.ts";
+import { parseGuest } from "../core/resource-name.ts";
+import type { Session } from "../core/session.ts";
+import { addChangeOptions } from "../guests/change-options.ts";
+import { asOwnError } from "../guests/fleet-access.ts";
+import { requireGuestName, requireHostClass } from "../guests/guest-options.ts";
+import { awaitStart } from "../guests/guest-power.ts";
+import { runJob } from "../guests/run-job.ts";
+import { printOutcomes } from "../output/outcomes.ts";
+import type { SignOptions } from "../policy/sign.ts";
+
+interface Options extends SignOptions, SourceOptions {
+  readonly at?: string;
+  readonly backup?: string;
+  readonly as?: string;
+  readonly pool?: string;
+  readonly host?: string;
+  readonly all?: true;
+}
+
+export function define(command: Command, session: Session): void {
+  command
+    .argument("[guest]", "guest/NAME or NAME, also of a deleted guest")
+    .option("--at <time>", 'use the last backup up to this time, as in 2d, yesterday or "2026-12-01 14:30"')
+    .option("--backup <name>", "use this backup, as in `berth backup list`")
+    .option("--as <name>", "restore a copy beside the guest, with its own identity and its links down")
+    .option("--pool <name>", "the pool of the new disks (default: where the old ones are)")
+    .option("--host <class>", "hosts that may run a guest which policy does not promise (default: as before)")
+    .option("--all", "restore every promised guest whose disks are lost, by priority");
+  addChangeOptions(addSourceOptions(command))
+    .addHelpText("after", help)
+    .action((text: string | undefined, options: Options) => restore(text, options, session));
+}
+
+async function restore(text: string | undefined, options: Options, session: Session): Promise<void> {
+  const { at, backup, as, pool, host: hostClass, all } = options;
+  if ((text === undefined) !== (all === true)) throw new CliError("USAGE", "give either a guest or --all");
+  if (all && (backup ?? as ?? hostClass) !== undefined)
+    throw new CliError("USAGE", "--all cannot be combined with --backup, --as or --host");
+  if (as !== undefined) requireGuestName(as);
+  if (hostClass !== undefined) requireHostClass(hostClass);
+  const time = at === undefined ? undefined : new Date(parseTime("--at", at, session.terminal.nowMs())).toISOString();
+  const request = {
+    kind: "restore",
+    at: time,
+    backup,
+    as,
+    pool,
+    host_class: hostClass,
+    ...(await readSource(options)),
+  } as const;
+  if (text === undefined) return restoreAll(request, options, session);
+  const guest = parseGuest(text);
+  // The job's own pushes would otherwise each print an outcome.
+  const { host, steps } = await runJob(
+    { ...request, guest },
+    { ...options, output: "table" },
+    session,
+    async (plan) => {
+      if (!options.dryRun) await (plan.steps[1] === "policy" ? confirmAction : confirmLoss)([], options, session);
+    },
+  );
+  if (options.dryRun) return;
+  session.note(`${as ?? guest} is restored.`);
+  if (steps.includes("start")) await awaitStart(guest, await connect(options, session), session);
+  await printOutcomes(
+    [{ act: "restore", target: `guest/${as ?? guest}`, outcome: "done", details: { host } }],
+    options,
+    session,
+  );
+}
+
+async function restoreAll(request: Omit<CommandOf<"restore">, "guest">, options: Options, session: Session) {
+  const client = await connect(options, session);
+  const { from, key } = request;
+  const fleet = key && { fleet: key.fleet, foundingKey: key.foundingKey };
+  const { items: backups } = await client.backupList({ from, fleet }).catch(asOwnError);
+  const { items: promised } = await client.backupCoverage();
+  const hasBackup = (guest: string) => backups.some((each) => each.guest === guest);
+  for (const guest of new Set(backups.map((each) => each.guest)))
+    if (!promised.some((each) => each.guest === guest))
+      session.note(`Policy does not promise ${guest}. If it was not deleted, restore it by its name.`);
+  for (const { guest } of promised) if (!hasBackup(guest)) session.note(`warning: ${guest} has no backup.`, "yellow");
+  if (!options.dryRun)
+    await confirmAction(["Each guest whose disks are lost gets new ones from its backup."], options, session);
+  const outcomes: Parameters<typeof printOutcomes>[0][number][] = [];
+  const guests = promised.map(({ guest }) => guest).filter(hasBackup);
+  const waiting = await forEachGuest(guests, session, async (guest) => {
+    const { steps } = await runJob({ ...request, guest, if_lost: true }, { ...options, output: "table" }, session);
+    outcomes.push({ act: "restore", target: `guest/${guest}`, outcome: steps.length > 0 ? "done" : "unchanged" });
+  });
+  if (!options.dryRun) await printOutcomes(outcomes, options, session);
+  if (waiting !== undefined)
+    throw new CliError("REFUSED", `these guests were not restored: ${waiting}`, {
+      remedy:
+        "Fix what is named above and repeat the command. `berth restore GUEST` replaces a guest's disks in any case.",
+    });
+}
+
+const help = `
+The backup is verified and copied to new disks first. Only then is the guest shut down and switched to them. Its old
+disks and firmware state are kept. A guest from another fleet stays off until \`berth start\`.
+`;

@@ -1,0 +1,150 @@
+/** What a fleet knows of its backups, and which of them belong to a guest. It reads nothing but their manifests. */
+import { volumeNameIn } from "@berth/domain-xml";
+import { type DiskFingerprint, isSameDisk } from "../disks.ts";
+
+/** The time of a backup, and the beginning of its job's id. */
+export const folderName = /^\d{8}T\d{6}Z-[\da-f]{8}$/;
+
+export interface BackedUpDisk extends DiskFingerprint {
+  readonly target: string;
+  readonly bytes: number;
+  /** The path or volume that was copied. */
+  readonly place: string;
+}
+
+/** The file `manifest.json`, which a backup writes last. It is stored, so its field names are fixed. */
+export interface Manifest {
+  readonly version: 1;
+  readonly guest: string;
+  readonly uuid: string;
+  /** Tells guests with one UUID apart, as Berth derives that from the name. It is the name of their first backup. */
+  readonly series: string;
+  /** Orders the backups of a UUID, whatever the clocks have shown. */
+  readonly serial: number;
+  readonly createdMs: number;
+  readonly host: string;
+  /** The backup on which this one's images are based. */
+  readonly parent?: string | undefined;
+  /** The version of the guest's state record at that time. */
+  readonly record?: { readonly epoch: number; readonly serial: number } | undefined;
+  readonly disks: readonly BackedUpDisk[];
+  readonly files: Readonly<Record<string, { readonly bytes: number; readonly sha256: string }>>;
+  /** One sentence for each part of the guest that the backup lacks. */
+  readonly leftOut: readonly string[];
+}
+
+/** The file `check.json`: the result of the last comparison of a backup's own files with their digests. */
+export interface BackupCheck {
+  readonly version: 1;
+  readonly atMs: number;
+  readonly problem?: string | undefined;
+}
+
+export interface Backup extends Manifest {
+  /** The name of its folder. */
+  readonly name: string;
+  readonly check?: BackupCheck | undefined;
+}
+
+export interface Folder {
+  readonly uuid: string;
+  readonly name: string;
+}
+
+export interface Catalog {
+  readonly backups: readonly Backup[];
+  /** The folders whose manifest is damaged, or from a later release. */
+  readonly unreadable: readonly Folder[];
+  /** The folders without a manifest, and when each was last changed. */
+  readonly unfinished: readonly (Folder & { readonly modifiedMs: number })[];
+}
+
+export interface GuestIdentity {
+  readonly uuid: string;
+  /** The disks that the guest writes to now. */
+  readonly disks: readonly (DiskFingerprint & { readonly place: string })[];
+  /** Their backing images, and the disks that it has moved from. */
+  readonly earlierPlaces: readonly string[];
+  /** The last epoch of an earlier guest with its UUID. A new file may have the path and the inode of a deleted one. */
+  readonly deletedEpoch?: number | undefined;
+}
+
+/** The backups of one UUID. */
+export class GuestBackups {
+  /** Newest first. */
+  readonly all: readonly Backup[];
+  readonly #byName: ReadonlyMap<string, Backup>;
+
+  constructor(backups: readonly Backup[]) {
+    this.all = backups.toSorted((a, b) => b.serial - a.serial || b.createdMs - a.createdMs);
+    this.#byName = new Map(backups.map((backup) => [backup.name, backup]));
+  }
+
+  static byUuid({ backups }: Pick<Catalog, "backups">): ReadonlyMap<string, GuestBackups> {
+    return new Map([...Map.groupBy(backups, ({ uuid }) => uuid)].map(([uuid, own]) => [uuid, new GuestBackups(own)]));
+  }
+
+  get nextSerial(): number {
+    return (this.all[0]?.serial ?? 0) + 1;
+  }
+
+  /** Returns the backup and those that it is based on, as far as they exist. The oldest is last. */
+  chainOf(backup: Backup): readonly Backup[] {
+    const parent = this.#byName.get(backup.parent ?? "");
+    return parent !== undefined && parent.serial < backup.serial ? [backup, ...this.chainOf(parent)] : [backup];
+  }
+
+  /** Says why the backup cannot be restored, as far as that is known. */
+  problemOf(backup: Backup): string | undefined {
+    const chain = this.chainOf(backup);
+    const damaged = chain.find(({ check }) => check?.problem !== undefined);
+    if (damaged === backup) return backup.check?.problem;
+    if (damaged !== undefined) return `it is based on ${damaged.name}, in which ${damaged.check?.problem}`;
+    const missing = chain.at(-1)?.parent;
+    return missing && `it is based on ${missing}, which is missing`;
+  }
+
+  isVerified(backup: Backup): boolean {
+    return this.problemOf(backup) === undefined && this.chainOf(backup).every(({ check }) => check !== undefined);
+  }
+
+  /** Returns the backups of this very guest, without those of another that has had its name. Newest first. */
+  of(guest: GuestIdentity): readonly Backup[] {
+    const { series } = this.all.find((backup) => hasDiskOf(backup, guest)) ?? {};
+    return this.all.filter((backup) => backup.series === series);
+  }
+
+  lastGood(among: readonly Backup[]): Backup | undefined {
+    return among.find((backup) => this.problemOf(backup) === undefined);
+  }
+
+  /** Returns the base of the guest's next backup. A chain ends with its month, with damage and with a change of disks. */
+  parentFor(guest: GuestIdentity, targets: readonly string[], next: Folder): Backup | undefined {
+    const [last] = this.of(guest);
+    if (last === undefined || this.problemOf(last) !== undefined) return undefined;
+    const chain = this.chainOf(last);
+    const hasSameDisks = last.disks.map(({ target }) => target).join() === targets.join();
+    const isCurrent = chain.length < chainMax && monthOf(chain.at(-1) ?? last) === monthOf(next);
+    return hasSameDisks && isCurrent ? last : undefined;
+  }
+}
+
+/** Each further file of a chain slows every read, and is one more whose damage loses the newest backup. */
+const chainMax = 40;
+
+/** Returns the year and month in a backup's name, as one number. */
+export function monthOf({ name }: Pick<Folder, "name">): number {
+  return Number(name.slice(0, 6));
+}
+
+/** A local disk gets another fingerprint whenever a migration copies it, so only its path counts. */
+function hasDiskOf({ disks, record }: Backup, guest: GuestIdentity): boolean {
+  return disks.some((saved) => {
+    const current = guest.disks.find(({ place }) => place === saved.place);
+    if (current === undefined) return guest.earlierPlaces.includes(saved.place);
+    if (record !== undefined && record.epoch <= (guest.deletedEpoch ?? -1)) return false;
+    const isComparable = [saved, current].every(({ shared, ids }) => shared && ids.length > 0);
+    // The name of a pool's volume is never used twice.
+    return !isComparable || volumeNameIn(saved.place) !== undefined || isSameDisk(saved, current);
+  });
+}

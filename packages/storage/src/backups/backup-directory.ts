@@ -1,0 +1,224 @@
+/**
+ * One fleet's folder in the backup directory. It has `UUID/TIME-JOB/` for each backup of a guest, and `hosts/HOST/` for
+ * those of the machines. Only child processes touch it, because it may hang. Only `berth backup setup` creates it, so
+ * nothing is written below a mount point that has lost its mount.
+ */
+import {
+  type Backup,
+  type BackupCheck,
+  type Catalog,
+  type Folder,
+  folderName,
+  type Manifest,
+} from "@berth/records/backups/catalog";
+import { AgentError } from "@berth/runtime/agent-error";
+import * as z from "zod";
+import { runTool, ToolError, type ToolOptions } from "../run-tool.ts";
+
+const backupName = z.string().regex(folderName);
+const fileName = z.string().regex(/^\w[\w.-]{0,127}$/);
+const count = z.int().nonnegative();
+
+const manifestSchema = z.object({
+  version: z.literal(1),
+  guest: z.string().min(1).max(256),
+  uuid: z.guid(),
+  series: backupName,
+  serial: count,
+  createdMs: count.max(8e15),
+  host: z.string(),
+  parent: backupName.optional(),
+  record: z.object({ epoch: count, serial: count }).optional(),
+  disks: z
+    .array(
+      z.object({
+        target: fileName,
+        bytes: count,
+        place: z.string(),
+        shared: z.boolean(),
+        ids: z.array(z.string()),
+        inode: z.string().exactOptional(),
+      }),
+    )
+    .min(1),
+  files: z.record(fileName, z.object({ bytes: count, sha256: z.string().length(64) })),
+  leftOut: z.array(z.string()),
+}) satisfies z.ZodType<Manifest>;
+
+const checkSchema = z.object({ version: z.literal(1), atMs: count, problem: z.string().optional() });
+
+const marker = "berth-backups.json";
+const absentCode = 90;
+/** A share can be slow to respond while a copy saturates it. */
+const timeoutMs = 120_000;
+/** A copy ends after seven days, so an older mark of a reader was left by a crash. */
+const readerMinutes = 8 * 24 * 60;
+
+export class BackupDirectory {
+  readonly path: string;
+  /** The parsed manifests and checks, by their path, size and time. */
+  #parsed = new Map<string, unknown>();
+
+  constructor(path: string) {
+    this.path = path;
+  }
+
+  pathOf({ uuid, name }: Folder, file?: string): string {
+    return [this.path, uuid, name, file ?? []].flat().join("/");
+  }
+
+  /** Creates the folder in an existing directory. `stamp` tells other hosts that they see the same one. */
+  async prepare(stamp: string): Promise<void> {
+    const script = 'umask 077; [ -d "$1" ] || mkdir "$1"; cat >"$1/$2.new"; sync "$1/$2.new"; mv "$1/$2.new" "$1/$2"';
+    const input = `${JSON.stringify({ version: 1, stamp })}\n`;
+    await runTool(["sh", "-ec", script, "sh", this.path, marker], { input, timeoutMs });
+  }
+
+  /** Removes the folder if it has no backups. */
+  async removeIfEmpty(): Promise<void> {
+    await this.#run('[ "$(ls -A)" != "$1" ] || { rm "$1"; cd /; rmdir "$OLDPWD"; }', [marker]);
+  }
+
+  /** Also proves that this host may write. */
+  async readStamp(): Promise<string | undefined> {
+    const text = await this.#run('rm "$(mktemp probe-XXXXXXXX)"; cat "$1"', [marker]);
+    return z.object({ stamp: z.string() }).safeParse(parsed(text)).data?.stamp;
+  }
+
+  /** @param uuid limits the result to one UUID */
+  async catalog(uuid?: string): Promise<Catalog> {
+    const script = `find . -ignore_readdir_race -mindepth 1 -maxdepth 3 ! -path "./$1" ! -path "./$1/*" -prune -o \\
+      \\( -type d -o -name manifest.json -o -name check.json \\) -printf '%P %T@ %s\\n'`;
+    const lines = (await this.#readAll(script, [uuid ?? "*-*-*-*-*"])).split("\n");
+    const stamps = new Map(lines.map((line) => [line.split(" ")[0] ?? "", line]));
+    await this.#load(
+      [...stamps].filter(([path]) => path.endsWith(".json")),
+      uuid === undefined,
+    );
+    const [backups, unreadable, unfinished]: [Backup[], Folder[], Catalog["unfinished"][number][]] = [[], [], []];
+    for (const [path, line] of stamps) {
+      const [own = "", name = "", file] = path.split("/");
+      if (file !== undefined || !folderName.test(name)) continue;
+      const [stamp, folder] = [stamps.get(`${path}/manifest.json`), { uuid: own, name }];
+      const manifest = this.#parsed.get(stamp ?? "") as Manifest | undefined;
+      const check = this.#parsed.get(stamps.get(`${path}/check.json`) ?? "") as BackupCheck | undefined;
+      if (stamp === undefined) unfinished.push({ ...folder, modifiedMs: 1_000 * Number(line.split(" ")[1]) });
+      else if (manifest?.uuid !== own) unreadable.push(folder);
+      else backups.push({ ...manifest, name, check });
+    }
+    return { backups, unreadable, unfinished };
+  }
+
+  /** A file that cannot be read must not hide the others, and is tried again next time. */
+  async #load(files: readonly (readonly [path: string, stamp: string])[], areAll: boolean): Promise<void> {
+    const unknown = files.filter(([, stamp]) => !this.#parsed.has(stamp));
+    const input = unknown.map(([path]) => `${path}\0`).join("");
+    const output = input && (await this.#readAll("xargs -0 grep -asH '' -- || true", [], { input }));
+    const texts = Map.groupBy(output.split("\n"), (line) => line.slice(0, line.indexOf(":")));
+    for (const [path, stamp] of unknown) {
+      const text = texts.get(path)?.map((line) => line.slice(path.length + 1));
+      const schema = path.endsWith("check.json") ? checkSchema : manifestSchema;
+      const { data } = schema.safeParse(parsed(text?.join("\n") ?? ""));
+      if (data !== undefined) this.#parsed.set(stamp, data);
+    }
+    if (areAll)
+      this.#parsed = new Map(
+        files.flatMap(([, stamp]) => (this.#parsed.has(stamp) ? [[stamp, this.#parsed.get(stamp)]] : [])),
+      );
+  }
+
+  /** Fails if the folder exists, so that no two hosts write to one. */
+  async create({ uuid, name }: Folder, signal: AbortSignal): Promise<void> {
+    await this.#run('mkdir -p "$1"; mkdir "$1/$2"', [uuid, name], { signal });
+  }
+
+  /** Atomic and durable. @param file its path inside the fleet's folder */
+  async write(file: string, input: string, signal?: AbortSignal): Promise<void> {
+    const script = 'cat >"$1.$$"; sync "$1.$$"; mv "$1.$$" "$1"; folder=$(dirname "$1"); sync "$folder" "$folder/.." .';
+    await this.#run(script, [file], { input, ...(signal && { signal }) });
+  }
+
+  read(file: string): Promise<string> {
+    return this.#readAll('cat -- "$1"', [file]);
+  }
+
+  writeCheck({ uuid, name }: Folder, check: BackupCheck): Promise<void> {
+    return this.write(`${uuid}/${name}/check.json`, `${JSON.stringify(check)}\n`);
+  }
+
+  /**
+   * Keeps every fleet's retention from deleting these backups. A reader first marks and then looks for the manifest,
+   * and a deletion does the reverse, so one of them sees the other. A read-only directory gets no marks.
+   */
+  async keepWhileReading(folders: readonly Folder[], jobId: string): Promise<AsyncDisposable> {
+    const args = [`reading-${jobId}`, ...folders.map(({ uuid, name }) => `${uuid}/${name}`)];
+    const script = 'mark=$1; shift; for each; do touch "$each/$mark" || true; ls "$each/manifest.json"; done';
+    const release = () =>
+      this.#run('mark=$1; shift; for each; do rm -f "$each/$mark"; done', args).then(ignore, ignore);
+    await this.#run(script, args).catch((error: unknown) => release().then(() => Promise.reject(error)));
+    return { [Symbol.asyncDispose]: release };
+  }
+
+  /** @returns false if a restore is reading the backup */
+  async remove({ uuid, name }: Folder): Promise<boolean> {
+    const script = `[ -d "$1/$2" ] || exit 0; cd "$1/$2"
+      is_read() { [ -n "$(find . -name 'reading-*' -mmin -${readerMinutes})" ]; }
+      if is_read; then echo read; exit; fi
+      if [ -e manifest.json ]; then
+        mv manifest.json expired.json; sync .
+        if is_read; then mv expired.json manifest.json; echo read; exit; fi
+      fi
+      cd ../..; rm -rf "$1/$2"; rmdir "$1" 2>/dev/null || true`;
+    return (await this.#run(script, [uuid, name], { timeoutMs: 30 * timeoutMs })) === "";
+  }
+
+  /** Stores a backup of a machine, and keeps only its last ones. Their serials order them. */
+  async writeHostBackup(host: string, text: string, kept: number): Promise<void> {
+    const names = await this.hostBackups(host);
+    const serial = Number.parseInt(names[0]?.split("/").at(-1) ?? "0", 10) + 1;
+    await this.#run('mkdir -p "$1"', [hostFolder(host)]);
+    await this.write(`${hostFolder(host)}/${String(serial).padStart(8, "0")}.backup`, text);
+    if (names.length >= kept) await this.#run('rm -f -- "$@"', names.slice(kept - 1));
+  }
+
+  /** Newest first. */
+  async hostBackups(host: string): Promise<readonly string[]> {
+    const names = await this.#run('[ ! -d "$1" ] || ls "$1"', [hostFolder(host)]);
+    return (names.match(/^\d{8}\.backup$/gm) ?? []).map((name) => `${hostFolder(host)}/${name}`).reverse();
+  }
+
+  /** The output can be longer than what `runTool` keeps. */
+  async #readAll(script: string, args: readonly string[], options: ToolOptions = {}): Promise<string> {
+    const parts: string[] = [];
+    await this.#run(script, args, { ...options, onOutput: (text) => parts.push(text) });
+    return parts.join("");
+  }
+
+  async #run(script: string, args: readonly string[], options: ToolOptions = {}): Promise<string> {
+    const entered = `umask 077; [ -e "$1/${marker}" ] || exit ${absentCode}; cd "$1"; shift; ${script}`;
+    try {
+      return await runTool(["sh", "-ec", entered, "sh", this.path, ...args], { timeoutMs, ...options });
+    } catch (error) {
+      options.signal?.throwIfAborted();
+      if (!(error instanceof ToolError)) throw error;
+      const problem =
+        error.exit === absentCode
+          ? "is missing or unreadable; mount the backup storage"
+          : error.exit === "timeout"
+            ? "does not respond"
+            : `cannot be used: ${error.output.trim().slice(-300) || error.summary}`;
+      throw new AgentError("OPERATION_FAILED", `${this.path} ${problem}`, { cause: error });
+    }
+  }
+}
+
+const ignore = () => {};
+const hostFolder = (host: string) => `hosts/${encodeURIComponent(host).replace(/^\./, "%2E")}`;
+
+function parsed(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}

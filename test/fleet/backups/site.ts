@@ -1,0 +1,95 @@
+/** The fleet of the job tests, with a backup directory and a way to keep every copy from ending. */
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import type { BackupItem } from "@berth/agent/status/items/backup-items";
+import { expect } from "vitest";
+import { nasPath } from "../../support/fleet/fleet-host.ts";
+import type { Command } from "../jobs/commands.ts";
+import { blockBytes, Site } from "../jobs/site.ts";
+
+export const directory = `${nasPath}/backup`;
+export const soon = { timeout: 90_000, interval: 200 };
+
+export class BackupSite {
+  readonly site: Site;
+  readonly keyFile: string;
+
+  private constructor(site: Site) {
+    this.site = site;
+    this.keyFile = site.keyFile;
+  }
+
+  static async start(guests: Readonly<Record<string, Pick<Command, "disks" | "firmware">>>): Promise<BackupSite> {
+    const subjects = Object.entries(guests).map(([guest, parts]) => ({
+      guest,
+      command: { name: guest, line: "", achieves: {}, ...parts },
+    }));
+    return new BackupSite(await Site.start(subjects, {}));
+  }
+
+  /** The signer runs no guest, so each command also crosses hosts. */
+  berth(line: string): Promise<string> {
+    return this.site.berth(line, this.site.signer);
+  }
+
+  async refusal(line: string): Promise<string> {
+    const { code, output } = await this.site.client(this.site.signer).run(line);
+    expect(code, output).not.toBe(0);
+    return output;
+  }
+
+  /** Makes the daily backups begin within a minute. */
+  async scheduleSoon(options = ""): Promise<void> {
+    const at = new Date(Date.now() + 65_000).toTimeString().slice(0, 5);
+    await this.berth(`backup setup ${directory} --at ${at}${options}`);
+  }
+
+  async list(guest: string): Promise<readonly BackupItem[]> {
+    return (await this.site.agent().backupList({ guest })).items;
+  }
+
+  async findings(): Promise<string> {
+    const [status] = (await this.site.agent().status()).items;
+    return (status?.findings ?? []).map(({ code, lines }) => `${code}: ${lines.join("; ")}`).join("\n");
+  }
+
+  async onHostOf(guest: string, script: string): Promise<string> {
+    const { host = this.site.owner } = await this.site.locate(guest);
+    return (await host.libvirtd.run("sh", "-ec", script)).stdout.trim();
+  }
+
+  async images(guest: string): Promise<string[]> {
+    const xml = await this.onHostOf(guest, `virsh dumpxml ${guest}`);
+    return [...xml.matchAll(/<source file='(\/run\/nas[^']+)'/g)].map(([, path = ""]) => path);
+  }
+
+  /** Returns the bytes that fill the first three blocks of an image. */
+  async blocksIn(image: string): Promise<string> {
+    await this.site.sh(`qemu-img convert -U -O raw ${image} /run/read`);
+    const bytes = readFileSync(this.site.signer.libvirtd.outsidePath("/run/read"));
+    return [0, 1, 2].map((block) => bytes[block * blockBytes]).join(" ");
+  }
+
+  async blocksOf(guest: string): Promise<string[]> {
+    const found = [];
+    for (const image of await this.images(guest)) found.push(await this.blocksIn(image));
+    return found;
+  }
+
+  runs(guest: string): Promise<void> {
+    return expect.poll(async () => (await this.site.locate(guest)).state, soon).toBe("running");
+  }
+
+  /** Copies to the backup directory hang until the result is disposed of. */
+  hangCopies(): Disposable {
+    const [bin, flag] = [`${this.site.fleet.folder}/bin`, `${this.site.fleet.folder}/hangs`];
+    const wait = `case "$*" in convert*${directory}* | rebase*) while [ -e ${flag} ]; do sleep 0.1; done;; esac`;
+    mkdirSync(bin, { recursive: true });
+    writeFileSync(flag, "");
+    writeFileSync(`${bin}/qemu-img`, `#!/bin/sh\n${wait}\nexec /usr/bin/qemu-img "$@"\n`, { mode: 0o755 });
+    return { [Symbol.dispose]: () => rmSync(flag, { force: true }) };
+  }
+
+  async isExported(guest: string): Promise<boolean> {
+    return (await this.onHostOf(guest, `virsh backup-dumpxml ${guest} || true`)).includes("berth-export");
+  }
+}
