@@ -1,20 +1,76 @@
-/** The tutorial's initial machines, and the resulting fleet, which other pages of the manual reuse. */
-import { readFileSync } from "node:fs";
+/** The tutorial's machines, and the fleet that the examples of the manual's other pages use. */
+import { shellWord } from "@berth/model";
+import { vi } from "vitest";
+import { createImage } from "../storage/pools/manual.ts";
 import type { MachineRoom } from "../support/transcript/machine-room.ts";
-import { Replay } from "../support/transcript/replay.ts";
-import { readTranscript } from "../support/transcript/transcript.ts";
+import type { Stage } from "../support/transcript/replay.ts";
+
+const hosts = ["h1", "h2"];
 
 export async function openShop(machines: MachineRoom): Promise<void> {
-  await machines.open(["h1", "h2", "nas"]);
+  await machines.open([...hosts, "nas"]);
   machines
     .host("nas")
     .must("systemctl mask --now libvirtd.service libvirtd.socket libvirtd-ro.socket libvirtd-admin.socket");
-  for (const guest of ["web1", "db1"]) machines.startGuest("h1", guest);
 }
 
-/** Boots the machines and forms a fleet by replaying the tutorial, except for its last section. */
+/** Like a kernel's device, it is armed by the first write and disarmed by the letter V. */
+const watchdog = `exec 3<> /run/simulated-watchdog
+  while read -rN 1 -u 3 byte; do
+    while [ "$byte" != V ]; do read -t 5 -rN 1 -u 3 byte || exec systemctl poweroff -ff; done
+  done`;
+
+/** The real script refuses a container, whose device would reset the test machine. */
+const simulateWatchdog = `set -e; mkfifo /run/simulated-watchdog
+  echo ${shellWord(watchdog)} > /run/watchdog.sh; systemd-run bash /run/watchdog.sh
+  printf '%s\\n' '#!/bin/sh' 'echo "watchdog: /run/simulated-watchdog" > /etc/berth/conf.d/watchdog.yaml' \\
+    'echo The watchdog device is simulated.' > /usr/lib/berth/current/deploy/watchdog.sh`;
+
+export function tutorialStage(machines: MachineRoom): Stage {
+  const onHosts = (script: string) => hosts.map((host) => machines.host(host).must(script));
+  return {
+    run: (host, command) => machines.run(host, command),
+    meanwhile: {
+      // The image halts, so it ignores a request to shut down.
+      "the hosts get simulated watchdog devices": () =>
+        onHosts(`${simulateWatchdog}; echo 'shutdown_timeout: 1' > /etc/berth/conf.d/test.yaml`),
+      "the cloud image is downloaded, and the shares are mounted": () => {
+        for (const host of hosts) machines.mountAsNas(host);
+        onHosts(`set -e; cd; ${createImage}; install -D key.pub .ssh/id_ed25519.pub
+          mkdir -p /share/backup /srv/backup; mount --bind /share/backup /srv/backup`);
+      },
+      "h1 runs web1 and db1 without Berth": () => ["web1", "db1"].map((guest) => machines.startGuest("h1", guest)),
+    },
+  };
+}
+
+/** Forms a fleet without watchdog devices, and writes site.cf for the guests of h1 without pushing it. */
+export async function formShop(machines: MachineRoom): Promise<void> {
+  const on = (host: string, script: string) => machines.host(host).must(`set -e; cd; export USER=root; ${script}`);
+  const install = "dpkg -i berth_*.deb";
+  const setting = "echo 'guest_defaults: { on_isolated: run_if_pinned }' > /etc/berth/conf.d/guests.yaml";
+  on("h1", `${install}; berth import --all --host any > site.cf; ${setting}`);
+  on("h1", "berth fleet init --fleet shop --tokens 2 > /share/tokens");
+  on("h2", `${install}; ${setting}; BERTH_TOKEN=$(sed -n 1p /share/tokens) berth fleet join`);
+  on("nas", `${install}; BERTH_TOKEN=$(sed -n 2p /share/tokens) berth witness`);
+  await soon(machines, "h1", String.raw`[ $(berth fleet members | grep -cE '^\S+ +voter +yes') = 3 ]`);
+  on("h1", "berth fleet key export /media/stick/shop.key");
+}
+
+/** Resolves once h2 is ready to take both guests of site.cf. */
+export async function pushShopPolicy(machines: MachineRoom): Promise<void> {
+  machines.host("h1").must("cd; USER=root berth policy push site.cf --wait");
+  await soon(machines, "h2", "[ $(berth plan --without h1 | grep -cE ' running on h1 +h2') = 2 ]");
+}
+
+/** Boots the machines, and forms a fleet whose guests web1 and db1 run on h1. */
 export async function bootstrapShop(machines: MachineRoom): Promise<void> {
   await openShop(machines);
-  const sections = readTranscript(readFileSync(new URL("../../docs/tutorial.md", import.meta.url), "utf8"));
-  await new Replay("docs/tutorial.md", machines).play(sections.slice(0, -1).flatMap(({ steps }) => steps));
+  for (const guest of ["web1", "db1"]) machines.startGuest("h1", guest);
+  await formShop(machines);
+  await pushShopPolicy(machines);
+}
+
+function soon(machines: MachineRoom, host: string, script: string): Promise<string> {
+  return vi.waitFor(() => machines.host(host).must(script), { timeout: 90_000, interval: 500 });
 }

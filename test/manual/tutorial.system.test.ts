@@ -2,7 +2,7 @@ import { afterAll, beforeAll } from "vitest";
 import { systemdHostProblem } from "../support/systemd-host.ts";
 import { MachineRoom } from "../support/transcript/machine-room.ts";
 import { replayPage } from "../support/transcript/replay.ts";
-import { openShop } from "./shop.ts";
+import { openShop, tutorialStage } from "./shop.ts";
 
 const problem = systemdHostProblem();
 const machines = new MachineRoom();
@@ -12,4 +12,4 @@ beforeAll(async () => {
 }, 600_000);
 afterAll(() => machines.close());
 
-replayPage("docs/tutorial.md", machines, problem);
+replayPage("docs/tutorial.md", tutorialStage(machines), problem);

@@ -12,13 +12,17 @@ const psql = (sql: string) => `runuser -u postgres -- psql -qAtc "${sql}" 2> /de
 const startDatabase = "pg_isready -q || pg_ctlcluster 15 main start";
 /** The public key of the TPM, which swtpm creates once. This sends TPM2_ReadPublic for its handle 0x81010001. */
 const tpmKey = String.raw`exec 3<> /dev/tpm0; printf "\200\1\0\0\0\16\0\0\1\163\201\1\0\1" >&3; dd bs=4096 count=1 status=none <&3 | od -vAn -tx1 | tr -d " \n"`;
-const mountBackups = (host: string) => site.on(host, "mkdir -p /srv/backup && mount --bind /share/backup /srv/backup");
 let before: { readonly rows: number; readonly tpmKey: string };
+
+function mountStorage(host: string): void {
+  site.machines.mountAsNas(host);
+  site.on(host, "mkdir -p /srv/backup && mount --bind /share/backup /srv/backup");
+}
 
 beforeAll(async () => {
   await site.open();
   for (const folder of ["backup", "guests/main"]) mkdirSync(site.file(folder));
-  for (const host of site.hosts) mountBackups(host);
+  for (const host of site.hosts) mountStorage(host);
   copyFileSync(cloudImage(), site.file("debian.qcow2"));
   site.on("h1", "ssh-keygen -q -t ed25519 -N '' -f /share/key && berth pool add main dir:/srv/guests/main");
 });
@@ -57,7 +61,7 @@ it("restores the fleet on new machines and empty storage, with every row that wa
   for (const host of site.hosts) {
     await site.machines.replace(host);
     site.on(host, "dpkg -i /share/*.deb");
-    mountBackups(host);
+    mountStorage(host);
   }
 
   const manual = readFileSync(new URL("../../../docs/backups.md", import.meta.url), "utf8");

@@ -1,18 +1,16 @@
-/** Replays the tutorial with the Debian package. db1 is a real Linux guest that writes continuously to ext4. */
-import { copyFileSync, readFileSync } from "node:fs";
+/** Imports running guests and fails them over, with the Debian package. db1 is a real Linux guest that writes continuously to ext4. */
+import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from "vitest";
 import { overlapsOf } from "../../support/fleet/run-record.ts";
 import { consoleLogOf, linuxGuestImage, virtInstallCommand } from "../../support/linux-guest/guest.ts";
 import { inspectDisk, lostRecords, parseConsole } from "../../support/linux-guest/records.ts";
 import { MachineRoom } from "../../support/transcript/machine-room.ts";
-import { Replay } from "../../support/transcript/replay.ts";
-import { readTranscript } from "../../support/transcript/transcript.ts";
+import { formShop, openShop, pushShopPolicy } from "../shop.ts";
 import { executionSpans, lostDiskAccess, recordDiskAccess, recordQemuEvents } from "./observers.ts";
 
 vi.setConfig({ testTimeout: 600_000 });
 
-const page = "docs/tutorial.md";
 const hosts = ["h1", "h2"] as const;
 const disk = "/srv/guests/db1.qcow2";
 const qemuUser = "libvirt-qemu";
@@ -20,19 +18,7 @@ const qemuUser = "libvirt-qemu";
 const waitOptions = { timeout: 240_000, interval: 500 };
 
 const machines = new MachineRoom();
-const replay = new Replay(page, machines);
-const steps = readTranscript(readFileSync(new URL(`../../../${page}`, import.meta.url), "utf8")).flatMap(
-  (s) => s.steps,
-);
 let skipReason: string | undefined;
-
-/** Continues the replay up to, but not including, this command, or to the end of the page. */
-async function replayUntil(command?: string): Promise<void> {
-  const end =
-    command === undefined ? steps.length : steps.findIndex((s) => s.kind === "typed" && s.command === command);
-  if (end < 0) throw new Error(`${page} no longer has the command "${command}"`);
-  await replay.play(steps.splice(0, end));
-}
 
 const on = (host: string, command: string) => machines.host(host).must(command);
 const consoleOn = (host: string) => parseConsole(on(host, `cat ${consoleLogOf("db1")}`));
@@ -48,8 +34,7 @@ async function writesOn(host: string): Promise<string | undefined> {
 }
 
 beforeAll(async () => {
-  await machines.open([...hosts, "nas"]);
-  on("nas", "systemctl mask --now libvirtd.service libvirtd.socket libvirtd-ro.socket libvirtd-admin.socket");
+  await openShop(machines);
   for (const host of hosts) {
     // The shared directory stands in for NFS, where libvirt cannot count a disk's users in extended attributes.
     on(host, "echo 'remember_owner = 0' >> /etc/libvirt/qemu.conf && systemctl restart libvirtd");
@@ -90,11 +75,11 @@ let accessLost: string | undefined;
 step("imports the running guest into the fleet without restarting it", async () => {
   boots.first = await writesOn("h1");
   expect(qemuUserOn("h1")).toBe(qemuUser);
-  await replayUntil("berth policy push site.cf --wait");
+  await formShop(machines);
   // Recording cannot start earlier, because installing the package restarts libvirtd. Nothing is missed, since h2 does
   // not know the guest until the push.
   for (const host of hosts) recordQemuEvents(machines.host(host));
-  await replayUntil("ip link set eth0 down");
+  await pushShopPolicy(machines);
   expect(await writesOn("h1")).toBe(boots.first);
 });
 
@@ -106,7 +91,8 @@ step("starts the network `default` on the second host, and reports it as active"
 });
 
 step("fails over when the cable is pulled: the guest boots on h2, writes, and gets an address", async () => {
-  await replayUntil("ip link set eth0 up");
+  on("h1", "ip link set eth0 down");
+  await expect.poll(() => on("h2", "berth get guests db1"), waitOptions).toMatch(/^db1 +h2 +running/m);
   expect(qemuUserOn("h2")).toBe(qemuUser);
   boots.second = await writesOn("h2");
   expect(boots.second).not.toBe(boots.first);
@@ -114,7 +100,8 @@ step("fails over when the cable is pulled: the guest boots on h2, writes, and ge
 });
 
 step("keeps running on h2 when h1 returns", async () => {
-  await replayUntil();
+  on("h1", "ip link set eth0 up");
+  await expect.poll(() => on("h1", "virsh list --name").trim(), waitOptions).toBe("");
   expect(await writesOn("h2")).toBe(boots.second);
 });
 

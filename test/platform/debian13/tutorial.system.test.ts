@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { openShop } from "../../manual/shop.ts";
+import { openShop, tutorialStage } from "../../manual/shop.ts";
 import { debian13Root } from "../../repo/setup/prerequisites.ts";
 import { MachineRoom } from "../../support/transcript/machine-room.ts";
 import { replayPage } from "../../support/transcript/replay.ts";
@@ -13,4 +13,4 @@ it.each(["h1", "h2", "nas"])("%s runs Debian 13", (name) => {
   expect(machines.host(name).must("cat /etc/debian_version")).toMatch(/^13\./);
 });
 
-replayPage("docs/tutorial.md", machines);
+replayPage("docs/tutorial.md", tutorialStage(machines));

@@ -225,12 +225,12 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     needs: ["libvirt", "fuse", "virtnbdbackup", "agent-guest"],
   },
   transcript: {
-    description: "the tutorial's transcript, typed on systemd hosts with ROM guests",
+    description: "the tutorial's transcript, typed on systemd hosts with guests that have no operating system",
     files: ["test/manual/tutorial.system.test.ts"],
-    needs: ["libvirt", "systemd-host"],
+    needs: ["libvirt", "systemd-host", "fuse"],
   },
   tutorial: {
-    description: "the tutorial on stock hosts with a real Linux guest: failover, live migration, no synced write lost",
+    description: "an imported Linux guest on stock hosts: failover, live migration, no synced write lost",
     files: ["test/manual/tutorial/*.test.ts"],
     needs: ["libvirt", "systemd-host", "linux-guest"],
   },

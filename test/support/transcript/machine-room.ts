@@ -51,6 +51,12 @@ export class MachineRoom {
       mount --bind /share/stick /media/stick; ln -s /share/*.deb /root/`);
   }
 
+  /** Mounts `/srv/guests` through FUSE until the next boot, so that Berth takes it for shared storage. */
+  mountAsNas(name: string): void {
+    this.host(name).must(`set -e; mknod -m 666 /dev/fuse c 10 229; umount /srv/guests
+      bindfs -o attr_timeout=0,entry_timeout=0 /share/guests /srv/guests`);
+  }
+
   /** Disconnects the network before cutting the power, so that peers get no TCP reset. */
   async powerCut(name: string): Promise<void> {
     await this.#fabric?.disconnect(name);
