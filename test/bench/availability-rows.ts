@@ -15,6 +15,8 @@ export interface Row {
   readonly pinned?: Loss;
   /** Whether the row needs new hosts, on which the guests run without Berth. @default false */
   readonly adopts?: boolean;
+  /** Whether the fault is confined to one network, so that a second one must hide it. @default false */
+  readonly cutsNetwork?: boolean;
   run(fleet: Fleet, h1: FleetHost): Promise<unknown>;
 }
 
@@ -26,6 +28,7 @@ const rows: readonly Row[] = [
     (seconds): Row => ({
       name: `link-${seconds}`,
       title: `Link down ${seconds} s`,
+      cutsNetwork: true,
       run: (fleet) => isolateH1(fleet, seconds * 1_000),
     }),
   ),
@@ -34,6 +37,7 @@ const rows: readonly Row[] = [
       name: `switch-${seconds}`,
       title: `Switch away 90 s, last port ${seconds} s late`,
       movable: "pause",
+      cutsNetwork: true,
       async run(fleet) {
         await fleet.cut([...between(["h1"], ["h2", "h3"]), ...between(["h2"], ["h3"])]);
         await fleet.pass(90_000);

@@ -7,7 +7,7 @@ import { makeDisk } from "../support/fleet/disk-record.ts";
 import { Fleet } from "../support/fleet/fleet.ts";
 import { launcher } from "../support/fleet/fleet-host.ts";
 import type { GuestPromise } from "../support/fleet/fleet-policy.ts";
-import { agentOf } from "../support/fleet/moving-fleet.ts";
+import { addSecondNetwork, agentOf } from "../support/fleet/moving-fleet.ts";
 import { nowMs } from "../support/fleet/recorder.ts";
 import { costOf, costText, isWithin } from "./availability-cost.ts";
 import { type Row, rowsNamed } from "./availability-rows.ts";
@@ -25,7 +25,12 @@ const guests: readonly GuestPromise[] = [
 const waiting = { withinMs: 60_000, everyMs: 250 };
 
 /** Prints each row as it ends. Returns whether all targets were met. */
-export async function benchAvailability(rowList: string | undefined, onIsolated: string): Promise<boolean> {
+export async function benchAvailability(
+  rowList: string | undefined,
+  onIsolated: string,
+  networks: string,
+): Promise<boolean> {
+  if (!/^[12]$/.test(networks)) throw new Error(`--networks is 1 or 2, not ${networks}`);
   if (!["run_if_pinned", "pause"].includes(onIsolated))
     throw new Error(`--on-isolated is run_if_pinned or pause, not ${onIsolated}`);
   const [rows, pins] = [rowsNamed(rowList), onIsolated === "run_if_pinned"];
@@ -35,9 +40,13 @@ export async function benchAvailability(rowList: string | undefined, onIsolated:
   for (const [index, row] of rows.entries()) {
     let isReusable = false;
     try {
-      fleet ??= await startFleet(onIsolated, row.adopts === true);
+      fleet ??= await startFleet(onIsolated, row.adopts === true, networks === "2");
       if (row.adopts !== true) await prepare(fleet, pins);
-      const { cells, missed, faults } = await measure(fleet, row, pins);
+      const { cells, missed, faults } = await measure(
+        fleet,
+        networks === "2" && row.cutsNetwork ? { ...row, movable: "nothing" } : row,
+        pins,
+      );
       process.stdout.write(markdownRow([row.title, ...cells]));
       for (const text of [...missed, ...faults]) misses.push(`${row.name}: ${text} (${fleet.keepLogs()})`);
       isReusable = faults.length === 0;
@@ -51,17 +60,18 @@ export async function benchAvailability(rowList: string | undefined, onIsolated:
   }
   await fleet?.stop();
   const verdict = misses.length === 0 ? "These rows meet their targets." : `Missed:\n${misses.join("\n")}`;
-  process.stdout.write(`\nProfile lan, on_isolated=${onIsolated}. ${verdict}\n`);
+  process.stdout.write(`\nProfile lan, ${networks} networks, on_isolated=${onIsolated}. ${verdict}\n`);
   return misses.length === 0;
 }
 
 /** Starts the guests on h1 without Berth, which then adopts them unless that is left to the row. */
-async function startFleet(onIsolated: string, isLeftToRow: boolean): Promise<Fleet> {
+async function startFleet(onIsolated: string, isLeftToRow: boolean, hasTwoNetworks: boolean): Promise<Fleet> {
   const config = [`guest_defaults: { on_isolated: ${onIsolated} }`];
   const fleet = await Fleet.start({ profile: "lan", guests, config, berth: false });
   try {
     const h1 = fleet.host("h1");
     for (const host of fleet.hosts) mkdirSync(host.disk(dirname(localDisk)), { recursive: true });
+    if (hasTwoNetworks) await addSecondNetwork(fleet);
     makeDisk(h1.disk(localDisk));
     for (const guest of fleet.guests) {
       await h1.createByHand(fleet.xmlOf(guest));

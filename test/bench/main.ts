@@ -45,6 +45,7 @@ one machine. Quote the ratios, because absolute times depend on the machine. doc
   --rows LIST          for the case availability: events such as link-10, or the groups link, switch, peer, host, agent
                        and adoption, separated by commas
   --on-isolated VALUE  for the case availability (default: run_if_pinned)
+  --networks N         for the case availability: 1 (the default) or 2
   --no-build           keep the bundle, so that two runs can share it; first run: npx node packages/cli/build/bundle.ts`);
 
 const { values } = parseArgs({
@@ -59,6 +60,7 @@ const { values } = parseArgs({
     rounds: { type: "string" },
     rows: { type: "string" },
     "on-isolated": { type: "string", default: "run_if_pinned" },
+    networks: { type: "string", default: "1" },
     checkout: { type: "string" },
     "no-build": { type: "boolean", default: false },
     minutes: { type: "string" },
@@ -120,7 +122,7 @@ try {
     await (values.only === "kvm" ? benchKvmOnly() : benchPolicyChecks());
     process.stdout.write(`${renderFigures(figures, targets)}\n${machine}\n`);
   }
-  if (values.only === "availability" && !(await benchAvailability(values.rows, values["on-isolated"])))
+  if (values.only === "availability" && !(await benchAvailability(values.rows, values["on-isolated"], values.networks)))
     process.exitCode = 1;
   if (values.only === "backups") {
     targets.push(...(await benchBackups(size)));

@@ -19,6 +19,8 @@ export interface Cut {
 }
 
 export class Fabric {
+  /** A subnet that stands for a second network, which no cut affects. */
+  sparedNetwork: string | undefined;
   readonly #holder: ChildProcess;
   #cuts: readonly Cut[] = [];
 
@@ -82,6 +84,10 @@ export class Fabric {
         (match) => `add rule bridge berth cut iifname "${from}" oifname "${to}" ${match}${chance}drop`,
       );
     });
+    if (this.sparedNetwork !== undefined)
+      rules.unshift(
+        ...["arp saddr ip", "ip saddr"].map((at) => `add rule bridge berth cut ${at} ${this.sparedNetwork} accept`),
+      );
     const chain = "add chain bridge berth cut { type filter hook forward priority 0; }";
     await this.#inside(
       `nft -f - <<'RULES'\nadd table bridge berth\n${chain}\nflush chain bridge berth cut\n${rules.join("\n")}\nRULES`,

@@ -87,3 +87,13 @@ export async function virshMigrate(
 export function agentOf({ socketPath }: Pick<FleetHost, "socketPath">) {
   return agentClient({ socketPath });
 }
+
+/** Gives each host an address in 10.78.0.0/24, before its agent starts. The fabric's cuts spare that network. */
+export async function addSecondNetwork(fleet: Fleet): Promise<void> {
+  fleet.fabric.sparedNetwork = "10.78.0.0/24";
+  for (const [index, host] of fleet.hosts.entries()) {
+    await host.libvirtd.run("ip", "address", "add", `10.78.0.${index + 1}/24`, "dev", "eth0");
+    const [one, other] = [host.address, `10.78.0.${index + 1}`].map((ip) => `/ip4/${ip}/tcp/7946`);
+    await berth(host, `fleet address ${one} ${other} --listen ${one} --listen ${other}`);
+  }
+}
