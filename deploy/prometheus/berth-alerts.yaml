@@ -83,6 +83,14 @@ groups:
           summary: "Guests in a crash loop (fleet {{ $labels.fleet }})"
           description: "Check the guest's console and log. After the fix, `berth retry GUEST` starts it without the back-off delay. `berth status` has the details."
           runbook: "docs/troubleshooting.md#guest_crashing"
+      - alert: BerthGuestUnresponsive
+        expr: 'max by (fleet) (berth_finding{code="GUEST_UNRESPONSIVE",level!="itself"}) > 0'
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Guests that may hang (fleet {{ $labels.fleet }})"
+          description: "Look at the guest's console. `berth reboot GUEST --force` resets it. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#guest_unresponsive"
       - alert: BerthReplicaSuspended
         expr: 'max by (fleet) (berth_finding{code="REPLICA_SUSPENDED",level!="itself"}) > 0'
         for: 1m

@@ -61,7 +61,8 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     events.jsonl jobs migration-list#items notified.json promise-locks.json pushed-policy replaced`,
   "host holds": `record:holds`,
   "work in progress": `
-    advertiser#toAdvertise agent-watch#pinging agent-watch#waiting agent-watch#watched arrivals#last
+    advertiser#toAdvertise agent-watch#pinging agent-watch#restarted agent-watch#waiting agent-watch#watched
+    arrivals#last guest-networks#withAgent
     attempt#proposals attempt#toAccept attempt#toPrepare claimant#attemptByRegister claimant#conflicts
     claimant#failures confirmations#contested context#awaitedHosts context#moving dead-man#frozen dead-man#watched
     dead-man-runner#guests dead-man-runner#processes dead-man.log departures#inProgress departures#manual

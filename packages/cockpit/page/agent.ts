@@ -41,6 +41,17 @@ export function items<Item>(path: string): Promise<readonly Item[]> {
   );
 }
 
+/** Lists the files of this host that match, for suggestions. Files that cannot be read are left out. */
+export function findFiles(directories: readonly string[], ...tests: readonly string[]): Promise<readonly string[]> {
+  if (directories.length === 0) return Promise.resolve([]);
+  // A share may hang.
+  const command = ["sh", "-c", 'timeout 2 find -L "$@" 2> /dev/null | sort', "sh", ...directories, ...tests];
+  return cockpit.spawn(command, { err: "message", ...rights() }).then(
+    (text) => text.split("\n").filter(Boolean),
+    () => [],
+  );
+}
+
 export interface Invocation {
   /** The subcommand and its options. */
   readonly words: readonly string[];

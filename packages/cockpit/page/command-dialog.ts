@@ -23,7 +23,7 @@ export function confirmCommand(
 ): void {
   const { form, values, options } = fieldForm(fields);
   const [result, status] = [box("result"), element("p", { role: "status" })];
-  const proceed = Object.assign(button(title, null, /^(Delete|Revert)/.test(title) ? "danger" : "primary"), {
+  const proceed = Object.assign(button(title, null, /^(Delete|Revert|Reset)/.test(title) ? "danger" : "primary"), {
     name: "proceed",
   });
   const check = Object.assign(button("Dry run", null), { type: "submit", hidden: fields.length === 0 });

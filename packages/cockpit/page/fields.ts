@@ -11,10 +11,21 @@ export interface Field {
   readonly type?: "checkbox";
   /** The label of each value. */
   readonly choices?: Readonly<Record<string, string>>;
+  /** The choice that is selected at first. @default the first one */
+  readonly chosen?: string | undefined;
+  /** Values that are offered while the user types. */
+  readonly suggestions?: readonly string[];
   readonly appliesTo?: (values: Values) => boolean;
 }
 
-function control({ name, placeholder = "", required, type, choices }: Field): HTMLInputElement | HTMLSelectElement {
+function control({
+  name,
+  placeholder = "",
+  required,
+  type,
+  choices,
+  chosen,
+}: Field): HTMLInputElement | HTMLSelectElement {
   const common = { name, id: `field-${name}` };
   if (type !== undefined) return element("input", { ...common, type });
   if (choices === undefined)
@@ -22,7 +33,7 @@ function control({ name, placeholder = "", required, type, choices }: Field): HT
   return element(
     "select",
     common,
-    ...Object.entries(choices).map(([value, label]) => element("option", { value }, label)),
+    ...Object.entries(choices).map(([value, label]) => element("option", { value, selected: value === chosen }, label)),
   );
 }
 
@@ -36,6 +47,11 @@ export function fieldForm(fields: readonly Field[]) {
       box("pf-v6-c-form__group-label", element("label", { className: "pf-v6-c-form__label", htmlFor: input.id }, text)),
       box("pf-v6-c-form__group-control", field.type === undefined ? box("pf-v6-c-form-control", input) : input),
     );
+    if (field.suggestions !== undefined) {
+      const options = field.suggestions.map((value) => element("option", { value }));
+      group.append(element("datalist", { id: `${input.id}-list` }, ...options));
+      input.setAttribute("list", `${input.id}-list`);
+    }
     return { field, input, group };
   });
   const form = element(

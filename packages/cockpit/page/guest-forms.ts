@@ -1,11 +1,13 @@
 /** The forms of the commands that change the policy. Each starts a job of the agent. */
-import { items, job } from "./agent.ts";
+import { findFiles, items, job } from "./agent.ts";
 import { confirmCommand } from "./command-dialog.ts";
 import type { Field, Values } from "./fields.ts";
 
+const stores = () => items<{ name: string; source: string; declared: boolean }>("/v1/pools");
+
 /** @param without what happens if no pool is chosen */
 async function poolField(without: string, appliesTo: (values: Values) => boolean = () => true): Promise<Field[]> {
-  const pools = (await items<{ name: string; declared: boolean }>("/v1/pools")).filter(({ declared }) => declared);
+  const pools = (await stores()).filter(({ declared }) => declared);
   const choices = { "": without, ...Object.fromEntries(pools.map(({ name }) => [name, name])) };
   return pools.length === 0 ? [] : [{ name: "--pool", label: "Pool", choices, appliesTo }];
 }
@@ -18,11 +20,29 @@ function oneOf(name: string, label: string, fields: readonly Field[], more = {})
   ];
 }
 
-const path = { required: true, placeholder: "A path that every host has" } as const;
-const bridge: Field = { name: "--bridge", label: "Bridge", required: true };
+/** Suggests this host's bridges, and the images in the fleet's directories that are no guest's volumes. */
+async function hostFields() {
+  const directories = (await stores()).flatMap(({ source }) => /^(?:dir:)?(\/.*)/.exec(source)?.[1] ?? []);
+  const files = (pattern: string) =>
+    findFiles(directories, "-maxdepth", "2", "-type", "f", "-iregex", pattern, "!", "-name", "berth-*");
+  const [images, media, bridges] = await Promise.all([
+    files(".*\\.\\(qcow2\\|img\\)"),
+    files(".*\\.iso"),
+    findFiles(["/sys/class/net"], "-maxdepth", "2", "-name", "bridge"),
+  ]);
+  const path = { required: true, placeholder: "A path that every host has" } as const;
+  const names = bridges.map((found) => found.split("/").at(-2) ?? "");
+  return {
+    image: { ...path, suggestions: images },
+    medium: { ...path, suggestions: media },
+    bridge: { name: "--bridge", label: "Bridge", required: true, suggestions: names },
+  } as const;
+}
 
 export async function createGuest(): Promise<void> {
-  const defaults = newGuestDefaults;
+  const [defaults, { image, medium, bridge }] = [newGuestDefaults, await hostFields()];
+  const [pool] = await poolField("None: the hosts' volume_dir");
+  const [only, another] = Object.keys(pool?.choices ?? {}).filter(Boolean);
   const appliesTo = ({ source }: Values) => source === "--image";
   const invocation = ({ guest = "", source, key }: Values) => ({
     ...job(
@@ -33,18 +53,24 @@ export async function createGuest(): Promise<void> {
     input: key,
   });
   const sources = [
-    { name: "--image", label: "Cloud image", ...path },
-    { name: "--iso", label: "ISO image", ...path },
+    { name: "--image", label: "Cloud image", ...image },
+    { name: "--iso", label: "ISO image", ...medium },
   ];
   confirmCommand("Create guest", invocation, [
     { name: "guest", label: "Name", required: true },
     ...oneOf("source", "Install from", sources, { "--pxe": "Network (PXE)" }),
+    {
+      name: "--drivers",
+      label: "Drivers",
+      suggestions: medium.suggestions,
+      appliesTo: ({ source }) => source === "--iso",
+    },
     { name: "--user", label: "Login", placeholder: defaults.user, appliesTo },
     { name: "key", label: "Public SSH key", placeholder: "ssh-ed25519 AAAA…", appliesTo },
     { name: "--memory", label: "Memory", placeholder: `${defaults.memoryMib / 1024}G` },
     { name: "--cpus", label: "CPUs", placeholder: String(defaults.cpus) },
     { name: "--disk", label: "Disk size", placeholder: `${defaults.diskMib / 1024}G` },
-    ...(await poolField("None: the hosts' volume_dir")),
+    ...(pool ? [{ ...pool, chosen: another === undefined ? only : undefined }] : []),
     ...oneOf("link", "Connect to", [{ name: "--network", label: "Virtual network", placeholder: "default" }, bridge]),
     { name: "--address", label: "Address/prefix", placeholder: "DHCP", appliesTo },
     { name: "--gateway", label: "Gateway", appliesTo: (values) => "--address" in values },
@@ -64,15 +90,34 @@ export async function changeGuest(guest: string): Promise<void> {
 }
 
 export async function attachDevice(guest: string): Promise<void> {
+  const { medium, bridge } = await hostFields();
   confirmCommand(`Attach to ${guest}`, () => job("attach", ["attach"], guest), [
     ...oneOf("device", "Device", [
       { name: "--disk", label: "Disk", required: true, placeholder: "A size such as 20G, or the path of an image" },
       { name: "--network", label: "Virtual network", required: true },
       bridge,
-      { name: "--cdrom", label: "ISO image", ...path },
+      { name: "--cdrom", label: "ISO image", ...medium },
     ]),
     ...(await poolField("Beside the first disk", ({ device }) => device === "--disk")),
   ]);
+}
+
+export function detachDevice(guest: string): void {
+  const invocation = ({ device, "--cdrom": drive }: Values) =>
+    job("detach", ["detach", ...(device === "--cdrom" && drive === undefined ? [device] : [])], guest);
+  confirmCommand(
+    `Detach from ${guest}`,
+    invocation,
+    oneOf("device", "Device", [
+      { name: "--cdrom", label: "Medium", placeholder: "The only one, or a drive such as sda" },
+      { name: "--disk", label: "Disk", required: true, placeholder: "A target such as vdb; its image is kept" },
+      { name: "--mac", label: "Interface", required: true, placeholder: "Its MAC address" },
+    ]),
+  );
+}
+
+export function bringUp(guest: string): void {
+  confirmCommand(`Bring up ${guest}`, () => job("set", ["set", "--up"], guest));
 }
 
 export async function cloneGuest(guest: string): Promise<void> {

@@ -5,7 +5,15 @@ import { findAccess, needsRoot, read } from "./agent.ts";
 import { confirmCommand } from "./command-dialog.ts";
 import { openDisplay, openSerial } from "./consoles.ts";
 import { button, element } from "./elements.ts";
-import { attachDevice, changeGuest, cloneGuest, createGuest, deleteGuest } from "./guest-forms.ts";
+import {
+  attachDevice,
+  bringUp,
+  changeGuest,
+  cloneGuest,
+  createGuest,
+  deleteGuest,
+  detachDevice,
+} from "./guest-forms.ts";
 
 const retryMs = 3_000;
 
@@ -17,6 +25,8 @@ const jobActions: Readonly<Record<string, readonly [kind: string, open: (name: s
   Create: ["new", createGuest],
   Change: ["set", changeGuest],
   Attach: ["attach", attachDevice],
+  Detach: ["detach", detachDevice],
+  "Bring up": ["set", bringUp],
   Clone: ["clone", cloneGuest],
   Delete: ["delete", deleteGuest],
   Snapshots: ["create-snapshot", showSnapshots],
@@ -26,6 +36,7 @@ const rootActions = Object.entries(jobActions).flatMap(([name, [kind]]) => (need
 const actions: Readonly<Record<string, (name: string) => unknown>> = {
   ...Object.fromEntries(["Start", "Stop", "Reboot", "Drain", "Undrain"].map((label) => [label, command(label)])),
   ...Object.fromEntries(Object.entries(jobActions).map(([name, [, open]]) => [name, open])),
+  Reset: (name) => confirmCommand(`Reset ${name}`, () => ({ words: ["reboot", "--force", "--yes"], operands: [name] })),
   Cancel: cancelJob,
   Migrate: migrate,
   Console: openSerial,

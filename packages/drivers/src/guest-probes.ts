@@ -15,13 +15,8 @@ export type PingResult = "answered" | "silent" | "unknown";
 
 export interface GuestProbes {
   wiring(name: string): Promise<GuestWiring>;
-  /**
-   * Returns the guest's valid, routable addresses. With source `agent`, the call may hang until the guest stops, and
-   * occupies a libvirtd worker for that long.
-   */
+  /** Returns the guest's valid, routable addresses. The source `agent` has the timeout and the taint of `ping`. */
   addresses(name: string, source: "lease" | "arp" | "agent", macs: readonly string[]): Promise<readonly string[]>;
-  /** Asks the guest agent, with the same timeout as `ping`. Like `ping`, it taints the domain. */
-  agentAddressesWithTimeout(name: string, macs: readonly string[]): Promise<readonly string[]>;
   /** Never rejects. libvirt waits five seconds for the guest agent, and marks the domain as tainted. */
   ping(name: string): Promise<PingResult>;
   /** Counts the disk requests and sent packets of the guest. Never rejects, but waits while QEMU is blocked. */

@@ -69,7 +69,7 @@ export interface PlacementTags {
   readonly preferred?: readonly string[];
   /** When the guest counts as up: once its guest agent responds, or after this many seconds. */
   readonly up?: "agent" | number;
-  /** The guest is restarted if its guest agent does not respond for this long. */
+  /** The guest is restarted if its guest agent does not respond for this long. 0 is never. */
   readonly agentTimeoutSeconds?: number;
 }
 

@@ -61,6 +61,7 @@ export const agentLayers: readonly string[] = [
   "migration",
   "converge",
   "status",
+  "backups",
   "notify",
   "operations",
   "jobs",

@@ -69,6 +69,11 @@ export class DiskExports implements Service {
     return this.#backups.has(guest);
   }
 
+  /** Whether the guest's job in libvirt, which libvirt calls a backup, belongs to a clone. */
+  isCloning(guest: GuestId): boolean {
+    return this.#open.has(guest) && !this.#backups.has(guest);
+  }
+
   /** Resolves once the guest's backup, if it has one, has ended its export. The backup is repeated later. */
   async interrupt(guest: GuestId, why: string): Promise<void> {
     const backup = this.#backups.get(guest);

@@ -4,6 +4,7 @@ import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
 import type { FirmwareLocation } from "@berth/domain-xml";
 import type { FoundDisk } from "@berth/records/disks";
+import { AgentError } from "@berth/runtime/agent-error";
 import { runTool } from "@berth/storage";
 import { installFirmware, setFirmwareAside, transientTpmFile } from "../storage/records/firmware-state.ts";
 
@@ -19,7 +20,7 @@ export async function readFirmwareFiles({ path, isDirectory }: FirmwareLocation,
     const text = await runTool(["sh", "-c", 'gzip -nc -- "$1" | base64 -w0', "sh", file], { signal, timeoutMs });
     // The pipe hides a failure of gzip, whose output is then incomplete.
     await promisify(gunzip)(Buffer.from(text, "base64")).catch((cause: unknown) => {
-      throw new Error(`${file} cannot be read`, { cause });
+      throw new AgentError("OPERATION_FAILED", `${file} cannot be read`, { cause });
     });
     files[basename(file)] = text;
   }

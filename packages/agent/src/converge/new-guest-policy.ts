@@ -4,7 +4,7 @@ import { defaultPlannerSettings, volumePath } from "@berth/planner";
 import { canonify, deviceTag, firmwareTag, formatPolicy, quoted, tagValues } from "@berth/policy";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import { type Appending, freeLabel, selfStarting, shortDigest } from "./generated-policy.ts";
-import { hasLogin, type NewGuest } from "./new-guest-schema.ts";
+import { hasLogin, type NewGuest, panicDevice } from "./new-guest-schema.ts";
 import { inspectUserData } from "./user-data.ts";
 
 /** Each class with the tags that a release without it would ignore, newest first. */
@@ -26,10 +26,12 @@ export function newGuestPolicy(guest: NewGuest, appending?: Appending): string {
     ...(guest.uefi ? [`${firmwareTag}=efi`, `${deviceTag}=${writeInline(tpmDevice())}`] : []),
     ...(guest.tags ?? []),
   ];
+  // An older release may start the guest without its panic device.
+  const needed = tags.filter((tag) => tag !== `${deviceTag}=${panicDevice}`);
   const guard =
     guest.pool !== undefined
       ? guards[0][0]
-      : guards.find(([, names]) => names.some((tag) => tagValues(tags, tag).length > 0))?.[0];
+      : guards.find(([, names]) => names.some((tag) => tagValues(needed, tag).length > 0))?.[0];
   const disk = `\n  env_disk     => "${guest.diskMib}"; # MiB${image === undefined ? "" : `\n  env_baseline => ${quoted(image)};`}`;
   const nic =
     network === undefined ? "" : `body environment_interface ${label}\n{\n  env_network => ${quoted(network)};\n}\n`;

@@ -18,6 +18,9 @@ import { z } from "zod";
 
 export const guestLimits = { cpusMax: 240, memoryMibMin: 64, mibMax: 64 * 1024 ** 2 } as const;
 
+/** A kernel reports its panic through this device, which ends the guest as a crash. */
+export const panicDevice = "<panic model='isa'/>";
+
 export const newGuestName = z
   .string()
   .regex(/^(?!.*\.\.)[A-Za-z0-9][\w.-]{0,62}$/, "must be a host name of up to 63 ASCII letters, digits and dashes");

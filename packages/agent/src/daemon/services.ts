@@ -12,7 +12,6 @@ import { ReadinessCheck } from "@berth/records/readiness/readiness-check";
 import { RecordEvents } from "@berth/records/record-events";
 import type { AgentLog } from "@berth/runtime/process/agent-log";
 import { ImageDigests } from "@berth/storage";
-import { BackupScheduler } from "../backups/backup-scheduler.ts";
 import { BackupStore } from "../backups/backup-store.ts";
 import { DiskExports } from "../backups/disk-exports.ts";
 import { HostBackups } from "../backups/host-backups.ts";
@@ -34,6 +33,7 @@ import { HostGuests } from "../guests/host-guests.ts";
 import { HostHypervisors } from "../guests/host-hypervisors.ts";
 import { repairKnownTypes } from "../guests/known-types.ts";
 import { OwnStarts } from "../guests/own-starts.ts";
+import { BackupScheduler } from "../jobs/backup-scheduler.ts";
 import { createJobRpc } from "../jobs/engine/job-rpc.ts";
 import { createJobServices } from "../jobs/engine/job-services.ts";
 import { GuestTasks } from "../jobs/tasks/guest-tasks.ts";
@@ -280,16 +280,16 @@ function withGuests(base: ReturnType<typeof withFleet>) {
 }
 
 function withStatus(base: ReturnType<typeof withGuests>) {
-  const pinnedWrites = new PinnedWrites(base);
+  const [pinnedWrites, guestNetworks] = [new PinnedWrites(base), new GuestNetworks(base)];
   const monitors = {
     deadMan: new DeadManMonitor(base.link),
     lag: new LagMonitor(base),
     leaseChannel: new LeaseChannelMonitor(base),
     diskSpace: new DiskSpaceMonitor(base.home.stateDir, base.eventLog),
     guestHealth: new GuestHealth({ ...base, pinnedWrites }, base.guests),
-    guestNetworks: new GuestNetworks(base),
+    guestNetworks,
     pinnedWrites,
-    agentWatch: new AgentWatch(base),
+    agentWatch: new AgentWatch({ ...base, guestNetworks }),
     replication: new ReplicationMonitor(base),
     formerGuests: new FormerGuests(base),
     rollbacks: new RollbackDetector(base),

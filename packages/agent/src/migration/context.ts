@@ -6,7 +6,6 @@ import type { Readiness } from "@berth/records/readiness/readiness";
 import type { Recorder } from "@berth/records/recorder/recorder";
 import type { StartCheck } from "@berth/records/start/start-check";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
-import type { DiskExports } from "../backups/disk-exports.ts";
 import type { HostContext } from "../core/host-context.ts";
 import type { ProtocolLoop } from "../core/protocol-loop.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
@@ -27,7 +26,12 @@ export interface MigrationDependencies
   readonly recorder: { readonly machine: Pick<Recorder, "detachHistory" | "reattachHistory"> };
   readonly metadata: Pick<GuestMetadata, "installHistory" | "removeDefinition">;
   readonly diskAccess: Pick<DiskAccess, "use">;
-  readonly exports: Pick<DiskExports, "yields" | "interrupt">;
+  /** Berth's own backups and clones, which libvirt does not tell from those of other tools. */
+  readonly exports: {
+    yields(guest: GuestId): boolean;
+    isCloning(guest: GuestId): boolean;
+    interrupt(guest: GuestId, why: string): Promise<void>;
+  };
   readonly ownStarts: Pick<OwnStarts, "during">;
 }
 

@@ -63,7 +63,9 @@ export class PolicySigning {
       `this host does not have the fleet key, and ${refusals.join("; ") || "no signer is reachable"}`,
       {
         remedy:
-          "run this on a host with the fleet key (SIGNS in `berth fleet members`), or set `sign_for_members: true` there",
+          refusals.length > 0
+            ? "run this on a host with the fleet key (SIGNS in `berth fleet members`), or set `sign_for_members: true` there"
+            : "bring back a host with the fleet key (SIGNS in `berth fleet members`), or give this host a copy with `berth fleet key import FILE`",
       },
     );
   }

@@ -119,8 +119,13 @@ it("reports a missing fence once per store, without the path of the pushed polic
     {
       headline: expect.stringContaining("/srv/nas has no fence"),
       lines: [expect.stringMatching(/^site.cf:3:1: .* of c$/)],
+      summary: expect.stringMatching(/^\/srv\/nas has no fence .* a and c; see docs\/fencing.md$/),
     },
-    { headline: expect.stringContaining("/srv/san has no fence"), lines: [expect.stringContaining("b.qcow2")] },
+    {
+      headline: expect.stringContaining("/srv/san has no fence"),
+      lines: [expect.stringContaining("b.qcow2")],
+      summary: expect.any(String),
+    },
   ]);
 });
 

@@ -61,7 +61,13 @@ const complete = (request: object, imageBytes = 0) =>
 
 test("a new guest gets the defaults of the command line, but no interface", () => {
   const defaults = { hostClass: "any", cpus: 2, memoryMib: 2048, diskMib: 20_480, user: "berth", keys: [] };
-  expect(complete({})).toEqual({ name: guest, ...defaults });
+  expect(complete({})).toEqual({ name: guest, ...defaults, devices: ["<panic model='isa'/>"] });
+});
+
+test("an installer gets a second medium and a tablet, and completing a definition again adds nothing", () => {
+  const installed = complete({ iso: "/srv/windows.iso", drivers: "/srv/virtio.iso" });
+  expect(installed.devices?.join()).toMatch(/windows.iso.*virtio.iso.*<input type='tablet'.*<panic/);
+  expect(complete(installed)).toEqual(installed);
 });
 
 test("a disk has at least the size of its image", () => {

@@ -18,9 +18,9 @@ function host(count: number, answering: readonly string[] = []) {
     addresses: async (guest: string, source: keyof typeof calls) => {
       calls[source] += 1;
       if (source !== "agent") return [world.lease];
-      return answering.includes(guest) ? ["192.0.2.99"] : new Promise(() => {});
+      return answering.includes(guest) ? ["192.0.2.99"] : Promise.reject();
     },
-    agentAddressesWithTimeout: async (guest: string) => (answering.includes(guest) ? ["192.0.2.99"] : Promise.reject()),
+    ping: async (guest: string) => (answering.includes(guest) ? "answered" : "silent"),
   };
   const hypervisors = { of: async () => ({ guestProbes }) as unknown as Hypervisor };
   const service = new GuestNetworks({ ...context, hypervisors }, { problem: () => world.uplink });
@@ -57,20 +57,19 @@ test("addresses are published soon after a start and a resume, and withdrawn at 
   expect(h.last()).toMatchObject({ guests: [] });
 });
 
-test("hung guest agents occupy at most three calls and do not hide DHCP addresses, and idle guests are read four times an hour", async () => {
+test("hung guest agents get only pings and do not hide DHCP addresses, and idle guests are read four times an hour", async () => {
   const h = host(100);
   await h.pass(1_800);
   expect(h.last()).toHaveProperty("guests.length", 100);
   const before = { lease: h.calls.lease, sent: h.sent.length };
   await h.pass(3_600);
-  expect([h.calls.agent, h.calls.lease - before.lease, h.sent.length]).toEqual([3, 400, before.sent]);
+  expect([h.calls.agent, h.calls.lease - before.lease, h.sent.length]).toEqual([0, 400, before.sent]);
 });
 
 test("hung guest agents do not hide what another guest's agent reports", async () => {
   const h = host(6, ["g5"]);
   await h.pass(15);
   expect(h.last()).toHaveProperty("guests.5", { guest: "g5", addresses: ["192.0.2.99", "192.0.2.7"] });
-  expect(h.calls.agent).toBe(3);
 });
 
 test("a dead uplink is published and logged when it begins and ends", async () => {

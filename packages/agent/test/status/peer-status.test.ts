@@ -12,9 +12,11 @@ function host(fleetSize = 2) {
   const members = Array.from({ length: fleetSize }, (_, index) => ({ hostId: `h${index}`, hypervisor: true }));
   context.peers.push(peer("h1"));
   context.policy.inForce = { ...context.policy.inForce, digest: "a" };
+  const standing: { config: object; drainTerms?: object } = { config: { number: 1, profile: { name: "lan" } } };
   const sources = {
     ...context,
-    ownership: { standing: () => ({ config: { number: 1, profile: { name: "lan" } } }) },
+    ownership: { standing: () => standing },
+    agentWatch: { report: () => undefined },
     store: { diskId: "disk", commit: 7 },
     membership: { members: { members } },
     hypervisors: { types: ["kvm"], uris: [] },
@@ -40,11 +42,18 @@ function host(fleetSize = 2) {
       status.tick();
       return context.sent.some(({ notice }) => notice.kind === kind);
     });
-  return { ...sources, status, run, handled };
+  return { ...sources, status, run, handled, standing };
 }
 
 describe("a host's status", () => {
   type Host = ReturnType<typeof host>;
+  it("reports a drain after two hours, and withdraws that at its end", () => {
+    const h = host();
+    const drains = (second: number) =>
+      Object.assign(h.standing, { drainTerms: second >= 10 && second < 7_300 ? {} : undefined });
+    expect(h.run(7_400, "drain", drains)).toEqual([7_210, 7_300]);
+  });
+
   it.each([
     ["only newer ages", () => {}, [0, 10, 20], [0, 90, 180]],
     ["a lost peer", (h: Host) => h.peers.fill(peer("h1", { state: "down" })), [0, 3, 13], [0, 9, 99]],

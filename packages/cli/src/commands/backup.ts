@@ -22,7 +22,7 @@ export function define(command: Command, session: Session): void {
   addFleetOptions(addOutcomeOption(command.command("setup")))
     .summary("back every guest and host up daily")
     .description("Backs every guest and host up daily, or changes how. This needs the fleet key.")
-    .argument("<directory>", "an existing directory that every host which runs guests has mounted")
+    .argument("<directory>", "an existing directory that every hypervisor host has mounted")
     .option("--key-file <file>", "the recovery key; a file that does not exist is created")
     .option("--at <time>", "when the backups begin, by each host's local time (default: 02:00)")
     .option("--keep-days <days>", "how long backups stay (default: 30)")

@@ -16,6 +16,7 @@ interface Options extends SignOptions {
   readonly memory?: string;
   readonly pool?: string;
   readonly cpus?: string;
+  readonly up?: true;
   readonly disk?: readonly string[];
 }
 
@@ -25,6 +26,7 @@ export function define(command: Command, session: Session): void {
     .option("--memory <size>", "memory, such as 4G or +1G")
     .option("--pool <name>", "move its disks to this pool while it runs, and keep the old ones")
     .option("--cpus <count>", "virtual CPUs")
+    .option("--up", "let it run, if policy keeps it down")
     .option(
       "--disk <size>",
       "the size of its first disk, or of another as in vdb=100G or vdb=+10G; can be repeated",
@@ -59,7 +61,7 @@ async function set(guest: string, options: Options, session: Session): Promise<v
   };
   const memory_mib = options.memory === undefined ? undefined : await parseMemoryMib(options.memory, memoryMib);
   const disks = options.disk && (await Promise.all(options.disk.flatMap(entriesOf).map(readDisk)));
-  if ((cpus ?? memory_mib ?? disks ?? options.pool) === undefined)
-    throw new CliError("USAGE", "give --memory, --cpus, --disk or --pool");
-  await runJob({ kind: "set", guest, cpus, memory_mib, disks, pool: options.pool }, options, session);
+  if ((cpus ?? memory_mib ?? disks ?? options.pool ?? options.up) === undefined)
+    throw new CliError("USAGE", "give --memory, --cpus, --disk, --pool or --up");
+  await runJob({ kind: "set", guest, cpus, memory_mib, disks, pool: options.pool, up: options.up }, options, session);
 }

@@ -1,4 +1,5 @@
 import type { GuestItem } from "@berth/agent/status/items/status-items";
+import { guestWord } from "@berth/model";
 import type { Command } from "commander";
 import { connect } from "../core/agent-session.ts";
 import { prepare, requesterName } from "../core/operation.ts";
@@ -18,6 +19,8 @@ async function start(guest: string, options: PowerOptions, session: Session): Pr
   const operator = options.operator ?? requesterName(session);
   const { plan, send } = await prepare(client, { command: { kind: "start", guest, operator }, operator });
   const wasStopped = plan.unchanged !== true;
+  const bringUp = ([copy]: readonly GuestItem[]) =>
+    copy?.promised === "down" ? ` \`berth set ${guestWord(guest)} --up\` starts it.` : "";
   if (options.dryRun === true) {
     const why = whyKeptDown(await copiesOf(guest, client));
     const result = why === undefined ? "and it will start" : `but it stays off: ${why}`;
@@ -33,7 +36,7 @@ async function start(guest: string, options: PowerOptions, session: Session): Pr
     copies = await awaitGuest({ guest, isDone, timeoutSeconds, what: "the start" }, client, session);
   }
   const up = copies.find(isUp);
-  if (keptDown !== undefined) session.note(`It stays off: ${keptDown}.`);
+  if (keptDown !== undefined) session.note(`It stays off: ${keptDown}.${bringUp(copies)}`);
   else if (up !== undefined) session.note(`It is ${up.state} on ${up.host}.`);
   else if (!wasStopped) session.note("It does not run; `berth explain` shows why.");
   const outcome = waits || keptDown !== undefined ? "done" : "asked";

@@ -33,9 +33,14 @@ async function stop(guest: string, options: Options, session: Session): Promise<
   const { plan, send } = await prepare(client, { command: { kind: "stop", guest, seconds, operator }, operator });
   const end = options.for === undefined ? `until \`${startCommand(guest)}\`` : `for ${options.for}`;
   const sentence = `${guest} will be shut down, and stays off on every host ${end}.`;
+  const wasOff = (await copiesOf(guest, client)).every(isOff);
+  const jobs = wasOff ? [] : ((await client.status()).items[0]?.jobs ?? []);
+  for (const { command } of jobs.filter(
+    (job) => job.guest === guest && job.state === "running" && job.step === "clone",
+  ))
+    session.note(`warning: this ends \`berth ${command}\`, which is then undone.`, "yellow");
   if (options.dryRun === true) return session.note(sentence);
   await confirmAction([sentence], options, session);
-  const wasOff = (await copiesOf(guest, client)).every(isOff);
   const sinceMs = Date.now();
   await send();
   const stopped = (await copiesOf(guest, client))[0]?.stopped;

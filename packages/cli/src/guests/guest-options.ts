@@ -22,6 +22,7 @@ import { mibOf, parseCpus, parseMemoryMib, parseMib } from "./sizes.ts";
 
 export interface GuestOptions extends LoginOptions, NetworkOptions {
   readonly iso?: string;
+  readonly drivers?: string;
   readonly pxe?: true;
   readonly uefi?: true;
   readonly memory: string;
@@ -38,6 +39,7 @@ export function addGuestOptions(command: Command): Command {
   return command
     .option("--image <file>", "cloud image; without --pool, at this path on every host")
     .option("--iso <file>", "instead: install on an empty disk from this ISO image")
+    .option("--drivers <file>", "with --iso: a second ISO image, such as the virtio drivers for Windows")
     .option("--pxe", "instead: install on an empty disk from the network")
     .option("--ssh-key <file>", "public keys; may be repeated", repeated)
     .option("--password-file <file>", "password for the console")
@@ -65,7 +67,7 @@ export function addGuestOptions(command: Command): Command {
  */
 export async function readNewGuest(name: string, options: GuestOptions, session: Session): Promise<NewGuest> {
   const { user, network, bridge, host: hostClass, pool } = options;
-  const [image, iso] = [options.image, options.iso].map((path) => path && resolve(path));
+  const [image, iso, drivers] = [options.image, options.iso, options.drivers].map((path) => path && resolve(path));
   requireGuestName(name);
   oneOf(options, "image", "iso", "pxe");
   requireValid(shape.user, user, `--user ${user} is not a user name`, "Use lower-case letters, digits, _ and -.");
@@ -87,6 +89,7 @@ export async function readNewGuest(name: string, options: GuestOptions, session:
   const bytes =
     image === undefined ? 0 : await readImage("--image", { path: image, use: pool === undefined ? "base" : "copy" });
   if (iso !== undefined) await readImage("--iso", { path: iso, use: "medium" });
+  if (drivers !== undefined) await readImage("--drivers", { path: drivers, use: "medium" });
   const imageMib = image === undefined ? undefined : async () => mibOf(bytes);
   const ip = readAddresses(options);
   const request = newGuestRequest.safeParse({
@@ -95,6 +98,7 @@ export async function readNewGuest(name: string, options: GuestOptions, session:
     hostClass,
     image,
     iso,
+    drivers,
     pxe: options.pxe,
     cpus,
     memoryMib,

@@ -1,6 +1,6 @@
 import { deadManText, leaseText } from "@berth/agent/status/findings/lease-text";
 import type { GuestBackupItem } from "@berth/agent/status/items/backup-items";
-import type { FindingItem, ReplicationItem, StatusItem } from "@berth/agent/status/items/status-items";
+import type { FindingItem, ReplicationItem, StatusItem, SurvivalItem } from "@berth/agent/status/items/status-items";
 import { operationItems } from "@berth/agent/status/views/operations";
 import { formatCount, formatDuration } from "@berth/model";
 import type { Painter } from "../output/color.ts";
@@ -64,6 +64,7 @@ function facts(status: StatusItem): readonly (readonly [string, string])[] {
     ["Promises", promisesText(status)],
     ["Guests", guestsText(status)],
   ];
+  if (status.survival !== undefined) rows.push(["Failover", survivalText(status.survival)]);
   if (status.replication !== undefined) rows.push(["Replicas", replicationText(status.replication)]);
   if (status.backups !== undefined) rows.push(["Backups", backupsText(status.backups.guests)]);
   if (status.acts.length > 0) rows.push(["In progress", actionsText(status)]);
@@ -104,6 +105,15 @@ function guestsText({ guests }: StatusItem): string {
       .map(([word, count]) => `${count} ${word}`)
       .join(", ");
   return `here ${list(guests.by_phase) || "none"}; in the fleet ${list(guests.by_state) || "none"}`;
+}
+
+function survivalText({ yes, no, unknown, examples: [first] }: SurvivalItem): string {
+  const all = yes + no + unknown;
+  if (all === 0) return "no guest is seen running";
+  const verb = unknown > 0 ? "known to" : "would";
+  const example =
+    first && `; ${first.name}: ${first.reason}${no + unknown > 1 ? `; and ${no + unknown - 1} more` : ""}`;
+  return `${yes} of ${formatCount(all, "running guest")} ${verb} survive a lost host${example ?? ""}`;
 }
 
 function replicationText(items: readonly ReplicationItem[]): string {

@@ -50,13 +50,11 @@ export class LibvirtGuestProbes implements GuestProbes {
   async addresses(name: string, source: "lease" | "arp" | "agent", macs: readonly string[]) {
     // The ARP table is read directly, because libvirt 9.0 cannot read it from recent kernels ("wrong nlmsg len").
     if (source === "arp") return arpAddresses(readUtf8("/proc/net/arp", "state"), macs);
-    const domain = await this.#reads.domains.lookupByName(name);
-    await using own = source === "agent" ? await this.#open() : undefined;
-    return usableAddresses(await (own ?? this.#reads).domains.interfaceAddresses(domain, source, noDeadline), macs);
-  }
-
-  async agentAddressesWithTimeout(name: string, macs: readonly string[]) {
-    return usableAddresses(agentInterfaces(await this.#command(name, "guest-network-get-interfaces")), macs);
+    if (source === "agent")
+      return usableAddresses(agentInterfaces(await this.#command(name, "guest-network-get-interfaces")), macs);
+    const { domains } = this.#reads;
+    const domain = await domains.lookupByName(name);
+    return usableAddresses(await domains.interfaceAddresses(domain, source, noDeadline), macs);
   }
 
   async #command(name: string, execute: string) {

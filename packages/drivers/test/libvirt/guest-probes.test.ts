@@ -54,7 +54,7 @@ test("reads the guest agent's addresses with a timeout, and rejects a malformed 
       guestAgent: { command: async (_domain: unknown, _line: string, seconds: number) => seconds === 5 && response },
       [Symbol.asyncDispose]: async () => {},
     } as unknown as Connection;
-    return new LibvirtGuestProbes(connection, async () => connection).agentAddressesWithTimeout("g", ["a"]);
+    return new LibvirtGuestProbes(connection, async () => connection).addresses("g", "agent", ["a"]);
   };
   const nic = (mac: string, ip: string) => ({ "hardware-address": mac, "ip-addresses": [{ "ip-address": ip }] });
   const nics = [{ name: "sit0" }, nic("b", "172.17.0.1"), nic("a", "192.0.2.1")];

@@ -152,6 +152,14 @@ export const hostReports = {
   },
   /** Guests whose state the sender's hypervisor cannot determine. Adverts cannot express that state. */
   "unknown-guests": { isStrict: true, snapshot: "unknownGuests", publish: "urgent", shape: { guests: guestReasons } },
+  /** The sender's guests whose guest agent is silent. One that `isHung` also uses neither its disks nor its network. */
+  "silent-guests": {
+    snapshot: "silentGuests",
+    publish: "throttled",
+    shape: { version: z.literal(1), guests: z.array(z.object({ guest: guestId, isHung: z.boolean() })).max(count) },
+  },
+  /** Whether the sender has been drained for longer than a maintenance takes. */
+  drain: { snapshot: "drains", publish: "throttled", shape: { version: z.literal(1), isLong: z.boolean() } },
   /** The holds in force on a host, and whether its lease has been extended to match them. `berth hold` waits for it. */
   holds: {
     isStrict: true,

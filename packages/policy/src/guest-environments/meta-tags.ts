@@ -26,8 +26,8 @@ const table = [
   [
     "agent_timeout",
     [
-      "whole seconds from 10 to 86400",
-      "Restart the guest when its guest agent stops answering, and its disks and network are idle, for this long. Default: never.",
+      "whole seconds from 10 to 86400, or never",
+      "Restart the guest when its guest agent stops answering, and its disks and network are idle, for this long. Default: that of `guest_defaults`, or never.",
     ],
   ],
   [
@@ -154,6 +154,7 @@ function readTag(
     case "up":
       return value === "agent" ? { up: value } : /^\d{1,5}$/.test(value) && { up: Number(value) };
     case "agent_timeout": {
+      if (value === "never") return { agentTimeoutSeconds: 0 };
       const seconds = /^\d+$/.test(value) ? Number(value) : 0;
       return seconds >= 10 && seconds <= 86_400 && { agentTimeoutSeconds: seconds };
     }

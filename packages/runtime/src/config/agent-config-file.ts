@@ -27,6 +27,13 @@ const guestRule = z.strictObject({
   on_isolated: onIsolated.optional(),
   keep: z.enum(["longest_running", "newest_epoch"]).optional(),
   data: z.enum(["persistent", "disposable"]).optional(),
+  agent_timeout: z
+    .int()
+    .refine(
+      (seconds) => seconds === 0 || (seconds >= 10 && seconds <= 86_400),
+      "10 to 86400 seconds are needed, or 0 for never",
+    )
+    .optional(),
 });
 const moves = z.strictObject({
   bandwidth: z.int().min(0).max(1_000_000).optional(),
@@ -139,5 +146,6 @@ function toRule(rule: z.infer<typeof guestRule>): Partial<GuestRule> {
     ...(rule.on_isolated === undefined ? {} : { onIsolated: rule.on_isolated }),
     ...(rule.keep === undefined ? {} : { keep: rule.keep }),
     ...(rule.data === undefined ? {} : { data: rule.data }),
+    ...(rule.agent_timeout === undefined ? {} : { agentTimeoutSeconds: rule.agent_timeout }),
   };
 }

@@ -89,6 +89,8 @@ export interface GuestRule {
   readonly data?: "persistent" | "disposable";
   /** What to do after the guest shuts itself down. Only `meta` can set this. @default restart */
   readonly onShutdown?: "restart" | "stop";
+  /** Restarts a guest that hangs for this long; 0 is never. @default never */
+  readonly agentTimeoutSeconds?: number;
 }
 
 export function observerSocket(socketPath: string): string {

@@ -25,7 +25,7 @@ export type FleetSetting = z.infer<typeof fleetSettingSchema>;
 const secretKeys: readonly string[] = ["notify.webhook", "notify.heartbeat"];
 export const fleetKeys: readonly string[] = [
   ...["notify.mail", "notify.mail_from", "notify.webhook_format", ...secretKeys],
-  ...["mode", "on_isolated", "keep", "data"].map((name) => `guest_defaults.${name}`),
+  ...["mode", "on_isolated", "keep", "data", "agent_timeout"].map((name) => `guest_defaults.${name}`),
 ];
 
 export interface DeclaredPool {

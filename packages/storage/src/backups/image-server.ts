@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { chmod, mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
+import { AgentError } from "@berth/runtime/agent-error";
 import { copyTimeoutMs, type ImageFile } from "../image-files.ts";
 import { runTool } from "../run-tool.ts";
 
@@ -28,7 +29,7 @@ export async function serveImage<Result>(
     await chmod(`${outer}/open`, 0o777);
     const args = ["--read-only", "--persistent", "--shared=4", `--socket=${socket}`, ...argumentsOf(image)];
     runTool(["nice", "-n", "20", "qemu-nbd", ...args], { timeoutMs: copyTimeoutMs, signal: serving }).then(
-      () => ended.abort(new Error("qemu-nbd has ended")),
+      () => ended.abort(new AgentError("OPERATION_FAILED", "qemu-nbd has ended")),
       (error: unknown) => ended.abort(error),
     );
     for (; !existsSync(socket); await delay(pollMs)) serving.throwIfAborted();

@@ -129,13 +129,17 @@ export function poolTable({ status: { pools = [] } }: PageFacts): DataTable<Pool
 
 const tones = { running: "info", waiting: "warning", done: "success", undone: "neutral", failed: "danger" } as const;
 
-/** Unlike status, it has the jobs of the last day. The page needs no login, so it names no operator. */
+const finishedMax = 3;
+
+/** Unlike status, it has the last finished jobs too. The page needs no login, so it names no operator. */
 export function operationTable({ jobs, status }: PageFacts): DataTable<OperationItem> {
   const age = ({ started_at }: OperationItem) => (Date.parse(status.at) - Date.parse(started_at ?? status.at)) / 1_000;
   const rows = [...(status.operations ?? []).filter(({ kind }) => kind !== "job"), ...jobs.map(jobOperation)];
+  rows.sort((a, b) => Number(isOpen(b)) - Number(isOpen(a)) || age(a) - age(b));
+  const hidden = new Set(rows.filter((row) => !isOpen(row) && row.state !== "failed").slice(finishedMax));
   return {
     id: "jobs",
-    rows: rows.sort((a, b) => Number(isOpen(b)) - Number(isOpen(a)) || age(a) - age(b)),
+    rows: rows.filter((row) => !hidden.has(row)),
     columns: [
       { title: "Command", value: ({ command }) => `berth ${command}` },
       { title: "State", value: ({ state }) => state, cell: ({ state }) => label(tones[state], state) },

@@ -70,7 +70,7 @@ export function guestTable(facts: PageFacts): DataTable<GuestItem> {
     actions: (copy) =>
       actionSlot(
         copy.name,
-        guestActions(copy, facts).filter((name) => name === "Start" || name === "Stop"),
+        guestActions(copy, facts).filter((name) => name === "Start" || name === "Stop" || name === "Bring up"),
       ),
   };
 }
@@ -110,10 +110,8 @@ function cpuCell(copy: GuestItem, facts: PageFacts): Part {
 function memoryCell(copy: GuestItem, facts: PageFacts): Part {
   const { memory_bytes: size, memory_used_bytes: used } = usageOf(copy, facts) ?? {};
   if (size === undefined) return undefined;
-  // The process also has QEMU's own memory.
-  return used === undefined
-    ? formatBytes(size)
-    : bar(used / size, `${formatBytes(Math.min(used, size))} of ${formatBytes(size)}`);
+  // This is no bar, because a guest's cache fills its process however idle the guest is.
+  return html`${formatBytes(size)}<small>${used !== undefined && `takes ${formatBytes(used)} of its host`}</small>`;
 }
 
 /** The actions that apply to a guest as it is now. The dry run of each still decides. */
@@ -127,11 +125,12 @@ export function guestActions(copy: GuestItem, { status }: PageFacts): readonly (
     ({ name, state, hypervisor }) => hypervisor && state === "up" && name !== copy.host,
   );
   return [
-    copy.stopped !== undefined ? "Start" : copy.promised !== "down" && "Stop",
+    copy.stopped !== undefined ? "Start" : copy.promised === "down" ? "Bring up" : "Stop",
     runs && "Reboot",
+    runs && "Reset",
     runs && hasDestination && "Migrate",
     ...consoles,
-    ...(isLocal && copy.state !== "unknown" ? ["Snapshots", "Change", "Attach", "Clone", "Delete"] : []),
+    ...(isLocal && copy.state !== "unknown" ? ["Snapshots", "Change", "Attach", "Detach", "Clone", "Delete"] : []),
     isLocal && status.backups !== undefined && "Backups",
   ];
 }

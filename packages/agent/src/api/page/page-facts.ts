@@ -59,12 +59,14 @@ export function pageFacts(input: PageInput): PageFacts {
 function byCause(finding: FindingItem, { policy }: StatusWithFindings): readonly FindingItem[] {
   if (finding.code !== "POLICY_FINDINGS" || policy.bad) return [finding];
   const { command: _, ...common } = finding;
-  return policyCauses(policy.findings).map((cause) => ({ ...common, ...cause }));
+  return policyCauses(policy.findings).map(({ headline, lines }) => ({ ...common, headline, lines }));
 }
 
-export function isOffOnPurpose({ state, stopped, promised }: GuestItem): boolean {
+export function isOffOnPurpose({ state, stopped, promised, host, owner }: GuestItem): boolean {
   if (state === "paused") return promised === "suspended";
-  return state === "off" && (stopped !== undefined || promised === "down" || promised === "delete");
+  // A guest without an owner shows as unknown while any host is unreachable.
+  const isOff = state === "off" || (host === null && owner === null);
+  return isOff && (stopped !== undefined || promised === "down" || promised === "delete");
 }
 
 export function usageOf({ name, host }: GuestItem, { details }: PageFacts): GuestDetails | undefined {

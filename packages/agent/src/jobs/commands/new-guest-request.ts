@@ -3,7 +3,7 @@ import { displayDevices, driveDevice, guestMac, nicDevice, withMedium, writeInli
 import { defaultCloudUser } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
-import { guestProblems, type NewGuest, newGuestFields } from "../../converge/new-guest-schema.ts";
+import { guestProblems, type NewGuest, newGuestFields, panicDevice } from "../../converge/new-guest-schema.ts";
 import { pathField } from "./guest-command.ts";
 
 export const newGuestDefaults = {
@@ -14,6 +14,10 @@ export const newGuestDefaults = {
   diskMib: 20 * 1024,
   user: defaultCloudUser,
 } as const;
+
+const isX86 = process.arch === "x64";
+/** Without it, the pointer of a graphical installer does not follow that of the VNC viewer. */
+const tabletDevice = "<input type='tablet' bus='usb'/>";
 
 const { hostClass, cpus, memoryMib, diskMib, user, keys, userData } = newGuestFields.shape;
 const optional = <Field extends z.ZodType>(field: Field, value: unknown) => field.optional().meta({ default: value });
@@ -41,6 +45,7 @@ const fields = newGuestFields.extend({
   disk_mib: diskMib.optional().describe("Another name for diskMib."),
   user_data: userData.describe("Another name for userData."),
   iso: pathField.optional().describe("An installer. The guest gets an empty disk, a drive and a display."),
+  drivers: pathField.optional().describe("With `iso`: a second medium, such as the virtio drivers for Windows."),
   pxe: z.boolean().optional().describe("The guest gets an empty disk and a display, and installs from the network."),
   bridge: bridgeName.optional().describe("A bridge of the hosts, instead of `network`."),
   vlan: vlanId.optional().describe("The VLAN on `network` or `bridge`."),
@@ -58,6 +63,7 @@ export const newGuestRequest = fields.superRefine((request, context) => {
     ...(request.vlan !== undefined && given("network", "bridge").length === 0
       ? [{ field: "vlan", message: "needs network or bridge" }]
       : []),
+    ...(request.drivers !== undefined && request.iso === undefined ? [{ field: "drivers", message: "needs iso" }] : []),
     ...guestProblems({ ...request, keys: request.keys ?? [], userData: request.userData ?? request.user_data }),
   ];
   for (const { field, message } of problems) context.addIssue({ code: "custom", path: [field], message });
@@ -69,7 +75,7 @@ export const newGuestRequest = fields.superRefine((request, context) => {
  * @throws AgentError USAGE
  */
 export function completeGuest(request: NewGuestRequest, id: string, imageBytes: number): NewGuest {
-  const { host_class, memory_mib, disk_mib, user_data, iso, pxe, bridge, vlan, network, ...rest } = request;
+  const { host_class, memory_mib, disk_mib, user_data, iso, drivers, pxe, bridge, vlan, network, ...rest } = request;
   const imageMib = Math.ceil(imageBytes / 1024 ** 2);
   const diskMib = rest.diskMib ?? disk_mib ?? Math.max(newGuestDefaults.diskMib, imageMib);
   if (diskMib < imageMib)
@@ -82,8 +88,17 @@ export function completeGuest(request: NewGuestRequest, id: string, imageBytes: 
   const devices = [
     ...(needsNicDevice ? [nic()] : []),
     ...(iso === undefined ? [] : [withMedium(driveDevice("sda"), iso)]),
-    ...(iso !== undefined || pxe ? displayDevices(process.arch === "x64") : []),
+    ...(drivers === undefined ? [] : [withMedium(driveDevice("sdb"), drivers)]),
+    ...(iso !== undefined || pxe ? displayDevices(isX86) : []),
   ].map(writeInline);
+  const stated = [...devices, ...(rest.devices ?? [])];
+  // A request may have its own, as the complete definition that the CLI sends does.
+  const lacks = (element: string) => !stated.some((xml) => xml.startsWith(`<${element}`));
+  const all = [
+    ...stated,
+    ...((iso !== undefined || pxe) && lacks("input") ? [tabletDevice] : []),
+    ...(isX86 && lacks("panic") ? [panicDevice] : []),
+  ];
   return {
     ...rest,
     hostClass: rest.hostClass ?? host_class ?? newGuestDefaults.hostClass,
@@ -94,6 +109,6 @@ export function completeGuest(request: NewGuestRequest, id: string, imageBytes: 
     keys: rest.keys ?? [],
     ...(user_data !== undefined && { userData: user_data }),
     ...(network !== undefined && !needsNicDevice && { network }),
-    ...(devices.length > 0 && { devices: [...devices, ...(rest.devices ?? [])] }),
+    ...(all.length > 0 && { devices: all }),
   };
 }

@@ -3,10 +3,11 @@ import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import { newGuestFields } from "../../converge/new-guest-schema.ts";
 import type { GuestDetails } from "../../guests/guest-calls.ts";
+import { refusal } from "../../operations/host-checks.ts";
 import { name } from "../../operations/operation.ts";
 import { commandRow, onGuest, type PlanContext, type PlannedCommand, planTask } from "./guest-command.ts";
 import { type Effect, effectSentences, hasEffect } from "./hardware-effects.ts";
-import { planMove } from "./pools.ts";
+import { planMove, requireUpgraded } from "./pools.ts";
 import { RemoteGuest } from "./remote-guest.ts";
 
 const mebibyte = 1024 ** 2;
@@ -16,6 +17,7 @@ const command = onGuest("set", {
   cpus: shape.cpus.optional(),
   pool: shape.pool.describe("Moves the disks to this pool. It cannot be combined with other changes."),
   memory_mib: shape.memoryMib.optional(),
+  up: z.literal(true).optional().describe("Makes policy run a guest that it keeps down. It is the only change."),
   disks: z
     .array(z.strictObject({ target: name.optional(), size_mib: shape.diskMib }))
     .max(26)
@@ -24,7 +26,7 @@ const command = onGuest("set", {
 
 export const set = commandRow({
   ...command,
-  summary: "Changes a guest's CPUs or memory, grows its disks, or moves them to a pool.",
+  summary: "Changes a guest's CPUs or memory, grows its disks, moves them to a pool, or lets policy run it.",
   right: "policy",
   steps: ({ pool, disks = [] }) =>
     pool !== undefined ? ["move-disk", "policy"] : disks.length > 0 ? ["grow-disk", "policy"] : ["policy"],
@@ -32,10 +34,11 @@ export const set = commandRow({
 });
 
 async function plan(
-  { guest: name, cpus, memory_mib, disks = [], pool }: z.infer<typeof command.request>,
+  { guest: name, cpus, memory_mib, disks = [], pool, up }: z.infer<typeof command.request>,
   { fleet, id }: PlanContext,
 ): Promise<PlannedCommand> {
   const guest = await RemoteGuest.find(name, fleet);
+  if (up) return planBringUp(guest, (pool ?? cpus ?? memory_mib ?? disks[0]) !== undefined);
   if (pool !== undefined && (cpus ?? memory_mib ?? disks[0]) !== undefined)
     throw new AgentError("REFUSED", "a move to a pool cannot be combined with other changes", {
       remedy: "Use two commands.",
@@ -59,6 +62,16 @@ async function plan(
     effects: now.active ? effects : [],
     steps: [...tasks.map(({ step }) => step), { kind: "policy", edit }],
   };
+}
+
+async function planBringUp({ name, host, fleet }: RemoteGuest, hasOtherChanges: boolean): Promise<PlannedCommand> {
+  if (hasOtherChanges) throw refusal("--up cannot be combined with other changes", "Use two commands.");
+  await requireUpgraded("--up", fleet, "Or use `berth policy edit`.", "backups");
+  const promised = (await fleet.guests()).find((each) => each.name === name)?.promised;
+  if (promised === "delete") throw refusal(`${name} is being deleted`, "`berth restore` brings a deleted guest back.");
+  return promised === "down"
+    ? { host, sentences: [`Policy lets ${name} run.`], steps: [{ kind: "policy", edit: { kind: "bring-up" } }] }
+    : { host, sentences: [`Policy does not keep ${name} down.`], steps: [{ kind: "policy" }] };
 }
 
 function cpuEffect({ name, vcpus, vcpus_max }: GuestDetails, wanted: number): Effect {

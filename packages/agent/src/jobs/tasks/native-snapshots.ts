@@ -93,6 +93,7 @@ export async function planNativeSnapshot(
     throw refusal(`${guest} has saved memory, which would not match the reverted disks; start it first`);
   const sentences = [
     `${guest} returns to the snapshot ${name}, and loses everything that it has written since ${found.created_at}.`,
+    "A disk that has grown since then returns to its former size.",
     ...(isActive ? ["It is shut down for that, and then started again."] : []),
   ];
   return {

@@ -129,6 +129,7 @@ export async function revertSnapshot(subject: TaskGuest, { name }: TaskOf<"rever
   return {
     sentences: [
       `${guest} returns to the snapshot ${name}, and loses everything that it has written since ${new Date(createdMs).toISOString()}.`,
+      "A disk that has grown since then returns to its former size.",
       ...(hasMemory && !resumes ? [`Only its disks return, as after a power cut at that moment, because ${why}.`] : []),
       ...unchecked.map(
         ({ base }) => `warning: Berth cannot check ${base}. Do not revert if a merge into it by virsh was interrupted.`,

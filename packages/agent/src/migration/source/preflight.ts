@@ -73,8 +73,11 @@ export async function preflight(
 }
 
 /** Names a job that a migration or a restart would break off. */
-export async function runningJob({ hypervisors }: MigrationContext, guest: GuestId): Promise<string | undefined> {
-  return (await hypervisors.of(guest)).histories?.jobs(guest)?.name;
+export async function runningJob(
+  { hypervisors, exports }: MigrationContext,
+  guest: GuestId,
+): Promise<string | undefined> {
+  return exports.isCloning(guest) ? "a clone" : (await hypervisors.of(guest)).histories?.jobs(guest)?.name;
 }
 
 function snapshotObstacle(to: HostId, [copied]: readonly OfferedDisk[], isAccepted: boolean): Obstacle | undefined {

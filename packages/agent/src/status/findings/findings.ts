@@ -99,6 +99,13 @@ export const findingRules = {
       "Check the guest's console and log. After the fix, `berth retry GUEST` starts it without the back-off delay.",
     find: guests.crashes,
   },
+  GUEST_UNRESPONSIVE: {
+    level: "now",
+    alert: { of: "fleet", after: "2m" },
+    title: "Guests that may hang",
+    whatToDo: "Look at the guest's console. `berth reboot GUEST --force` resets it.",
+    find: guests.unresponsiveGuests,
+  },
   REPLICA_SUSPENDED: {
     level: "now",
     alert: { of: "fleet", after: "1m" },
@@ -370,6 +377,12 @@ export const findingRules = {
     whatToDo:
       "Make sure that the other hosts provide what these elements need. `berth release GUEST` tries it, with a restart.",
     find: guests.uncheckedFailover,
+  },
+  GUEST_AGENT_SILENT: {
+    level: "note",
+    title: "Guests without their guest agent",
+    whatToDo: "Start qemu-guest-agent in the guest. Until then, its backups cannot freeze its file systems.",
+    find: guests.silentAgents,
   },
   JOB_FAILED: {
     level: "today",

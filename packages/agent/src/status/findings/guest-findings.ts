@@ -97,6 +97,19 @@ export function hasUnknownState({ guests }: FindingInput): FindingResult | undef
   return found && { ...found, command: `berth explain guest/${found.guests?.[0]}` };
 }
 
+export function unresponsiveGuests({ guests }: FindingInput): FindingResult | undefined {
+  const hung = guests.filter(({ condition }) => condition === "unresponsive");
+  const found = conditionFinding(hung, ["does not respond", "do not respond"]);
+  return found && { ...found, command: `berth console ${shellWord(hung[0]?.name ?? "")}` };
+}
+
+export function silentAgents({ guests }: FindingInput): FindingResult | undefined {
+  const why = "it works, but its guest agent no longer answers";
+  const copies = guests.flatMap((copy) => (copy.agent_silent ? { ...copy, condition_reason: why } : []));
+  const found = conditionFinding(copies, ["has lost its guest agent", "have lost their guest agents"]);
+  return found && { ...found, isQuiet: true };
+}
+
 function conditionFinding(
   copies: readonly GuestItem[],
   phrases: readonly [one: string, several: string],
@@ -137,7 +150,8 @@ export function noFailover({ guests }: FindingInput): FindingResult | undefined 
   const blocked = [...Map.groupBy(guests, ({ name }) => name)].flatMap(([name, copies]) => {
     const failover = copies[0]?.failover;
     const host = copies.find(({ state }) => state === "running" || state === "paused")?.host ?? null;
-    return isBlocked(failover) ? [{ name, host, failover }] : [];
+    const lasts = isBlocked(failover) && failover.obstacles.some(({ temporary }) => temporary !== true);
+    return lasts ? [{ name, host, failover }] : [];
   });
   const [first] = blocked;
   if (first === undefined) return undefined;

@@ -285,13 +285,17 @@ export function cordoned({ status }: FindingInput): FindingResult | undefined {
 
 /** A completed drain is intentional and only a note. */
 export function draining({ status, guests: items }: FindingInput): FindingResult | undefined {
-  const busy = status.hosts.filter(
-    ({ draining: drains, guests, self }) => !self && drains === true && (guests ?? 0) > 0,
-  );
+  const others = status.hosts.filter(({ draining: drains, self }) => !self && drains === true);
+  const busy = others.filter(({ guests }) => (guests ?? 0) > 0);
   const here = status.draining
     ? ["this host is moving its guests away and accepts none; `berth undrain` ends the drain"]
     : [];
-  const lines = [...here, ...busy.map(({ name, guests }) => `${name} is draining; ${guests} left`)];
+  const lines = [
+    ...here,
+    ...others.map(({ name, guests }) =>
+      guests ? `${name} is draining; ${guests} left` : `${name} is drained, and takes no guest after a failure`,
+    ),
+  ];
   if (lines.length === 0) return undefined;
   const waiting = new Map(items.flatMap(({ name, here }) => (here?.drain_waits ? [[name, here.drain_waits]] : [])));
   if (status.draining && waiting.size > 0)
@@ -304,10 +308,10 @@ export function draining({ status, guests: items }: FindingInput): FindingResult
         "It continues when a host can take them. `berth release GUEST` restarts one elsewhere, `berth drain --anyway` accepts that they are down, and `berth undrain` keeps them.",
     };
   const left = status.hosts.find(({ self }) => self)?.guests ?? 0;
-  const names = [...(status.draining ? [status.host] : []), ...busy.map(({ name }) => name)];
-  const isBusy = busy.length > 0 || left > 0;
+  const isBusy = busy.length > 0 || (status.draining && left > 0);
+  const names = [...(status.draining ? [status.host] : []), ...(isBusy ? busy : others).map(({ name }) => name)];
   return {
-    headline: isBusy ? `${listed(names)} ${verb(names, "is", "are")} draining` : `${listed(names)} is drained`,
+    headline: `${listed(names)} ${verb(names, "is", "are")} ${isBusy ? "draining" : "drained"}`,
     lines,
     level: isBusy ? "itself" : "note",
     isQuiet: !status.draining,

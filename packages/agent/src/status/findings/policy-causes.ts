@@ -1,8 +1,15 @@
 import type { PolicyFinding } from "../items/status-items.ts";
 import { listed, verb } from "./finding.ts";
 
+interface PolicyCause {
+  readonly headline: string;
+  readonly lines: readonly string[];
+  /** A shorter form of the lines. */
+  readonly summary?: string;
+}
+
 /** Groups a policy's diagnostics by their cause, and names its files as the operator knows them. */
-export function policyCauses(findings: readonly PolicyFinding[]): readonly { headline: string; lines: string[] }[] {
+export function policyCauses(findings: readonly PolicyFinding[]): readonly PolicyCause[] {
   const parsed = findings.map(({ code, place, severity, message, guest = "", disk }) => {
     const line = `${place.replace(/^.*\/pushed-policy\/files\/\w+\//, "")}: ${severity}: ${message}`;
     const store = code === "DISK_NO_FENCE" ? disk?.replace(/(?<!^|^\/dev)\/[^/]*$/, "") : undefined;
@@ -16,8 +23,10 @@ export function policyCauses(findings: readonly PolicyFinding[]): readonly { hea
         headline: `${same.length === 1 ? "Policy" : `Policy, in ${same.length} places`}: ${message}`,
         lines: same.map((each) => each.line),
       };
+    const headline = `${store} has no fence against the late writes of a lost host`;
     return {
-      headline: `${store} has no fence against the late writes of a lost host`,
+      headline,
+      summary: `${headline}, which can damage ${listed(guests)}; see docs/fencing.md`,
       lines: [
         same.length === 1
           ? line

@@ -30,7 +30,7 @@ export function noPolicy({
 }
 
 function findingLines({ findings }: FindingInput["status"]["policy"]): readonly string[] {
-  return policyCauses(findings).flatMap(({ lines }) => lines);
+  return policyCauses(findings).flatMap(({ lines, summary }) => summary ?? lines);
 }
 
 export function policiesDiffer({ status: { hosts, policy } }: FindingInput): FindingResult | undefined {

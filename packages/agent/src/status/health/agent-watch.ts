@@ -1,16 +1,25 @@
-/** Pings the guest agents of guests with the tag `agent_timeout`. `agent-silence.ts` decides on a restart. */
+/** Pings the guest agents of this host's guests. `agent-silence.ts` decides on a report and on a restart. */
 import type { GuestId } from "@berth/claims";
 import type { HostContext } from "../../core/host-context.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
-import type { Service } from "../../core/service.ts";
+import type { NoticeOf, Service } from "../../core/service.ts";
 import type { HostGuests } from "../../guests/host-guests.ts";
 import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
 import { guestHold, hostHold } from "../../membership/holds.ts";
-import { type Excuses, evaluateSilence, noSilence, type Ping, type Silence } from "./agent-silence.ts";
+import {
+  type Excuses,
+  evaluateSilence,
+  noSilence,
+  type Ping,
+  type Silence,
+  type SilenceInput,
+} from "./agent-silence.ts";
+import type { GuestNetworks } from "./guest-networks.ts";
 
-interface Dependencies extends Pick<HostContext, "home" | "clock" | "policy" | "domains" | "ownership"> {
+interface Dependencies extends Pick<HostContext, "agent" | "home" | "clock" | "policy" | "domains" | "ownership"> {
   readonly hypervisors: Pick<HostHypervisors, "of">;
   readonly guests: Pick<HostGuests, "actions">;
+  readonly guestNetworks: Pick<GuestNetworks, "withAgent">;
   readonly protocol: Pick<ProtocolLoop, "handle">;
 }
 
@@ -26,23 +35,30 @@ interface Watched {
 const pingsMax = 4;
 /** Pings per timeout period while the guest agent responds. */
 const pingsPerTimeout = 4;
+const pingPeriodMaxMs = 30_000;
+/** Limited so that the report fits into one notice. */
+const reportedMax = 300;
 
 export class AgentWatch implements Service {
   readonly #deps: Dependencies;
   readonly #watched = new Map<GuestId, Watched>();
   readonly #pinging = new Set<GuestId>();
   readonly #waiting = new Set<GuestId>();
+  /** The guests that were restarted for their silence, and have not answered since. */
+  readonly #restarted = new Set<GuestId>();
+  #hasReported = false;
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
   }
 
   onPolled(): void {
-    const { domains, clock } = this.#deps;
+    const { domains, clock, policy } = this.#deps;
+    for (const guest of this.#restarted) if (!policy.guests.has(guest)) this.#restarted.delete(guest);
     for (const [guest, { run }] of this.#watched)
       if (domains.byName.get(guest)?.run !== run) this.#watched.delete(guest);
     for (const { name, run, state } of domains.byName.values())
-      if (state === "running" && this.#timeoutMs(name) !== undefined && !this.#watched.has(name))
+      if (state === "running" && !this.#watched.has(name) && this.#isWatched(name))
         this.#watched.set(name, { run, silence: noSilence(clock.now().bootMs), dueMs: 0, wasInterrupted: false });
   }
 
@@ -61,18 +77,23 @@ export class AgentWatch implements Service {
     const { clock, protocol } = this.#deps;
     const nowMs = clock.now().bootMs;
     for (const [guest, watched] of this.#watched) {
-      const timeoutMs = this.#timeoutMs(guest);
-      if (timeoutMs === undefined) {
+      if (!this.#deps.policy.guests.has(guest)) {
         this.#watched.delete(guest);
         continue;
       }
-      const { ping } = watched;
+      const [{ ping }, timeoutMs, expected] = [watched, this.#timeoutMs(guest), this.#expected(guest)];
       const excuses = this.#excuses(guest, watched);
-      const { silence, restart } = evaluateSilence(watched.silence, { nowMs, timeoutMs, excuses, ping });
+      const { silence, restart } = evaluateSilence(watched.silence, { nowMs, timeoutMs, expected, excuses, ping });
       Object.assign(watched, { silence, ping: undefined, wasInterrupted: false });
-      if (restart) protocol.handle({ kind: "guest-fault", guest, fault: "agent-silent" });
-      // An unresponsive guest agent is pinged continuously, so that a stall of libvirtd cannot go unnoticed.
-      if (ping !== undefined) watched.dueMs = silence.sinceMs === undefined ? nowMs + timeoutMs / pingsPerTimeout : 0;
+      if (ping?.result === "answered") this.#restarted.delete(guest);
+      if (restart) {
+        this.#restarted.add(guest);
+        protocol.handle({ kind: "guest-fault", guest, fault: "agent-silent" });
+      }
+      // Before a restart the guest agent is pinged continuously, so that a stall of libvirtd cannot go unnoticed.
+      const mayRestart = timeoutMs !== undefined && silence.hasAnswered && silence.sinceMs !== undefined;
+      const periodMs = Math.min(pingPeriodMaxMs, (timeoutMs ?? Number.POSITIVE_INFINITY) / pingsPerTimeout);
+      if (ping !== undefined) watched.dueMs = mayRestart ? 0 : nowMs + periodMs;
       const isDue = nowMs >= watched.dueMs && !this.#pinging.has(guest) && !Object.values(excuses).includes(true);
       if (isDue) this.#waiting.add(guest);
       else this.#waiting.delete(guest);
@@ -80,9 +101,32 @@ export class AgentWatch implements Service {
     this.#next();
   }
 
+  /** Returns undefined until a guest agent has been silent. */
+  report(): NoticeOf<"silent-guests"> | undefined {
+    const guests = [...this.#watched].flatMap(([guest, { silence }]) =>
+      silence.verdict === undefined ? [] : { guest, isHung: silence.verdict === "hung" },
+    );
+    this.#hasReported ||= guests.length > 0;
+    return this.#hasReported ? { kind: "silent-guests", version: 1, guests: guests.slice(0, reportedMax) } : undefined;
+  }
+
+  #isWatched(guest: GuestId): boolean {
+    const tag = this.#deps.policy.promises.get(guest)?.placement?.agentTimeoutSeconds;
+    return Boolean(tag) || this.#expected(guest) !== undefined;
+  }
+
+  #expected(guest: GuestId): SilenceInput["expected"] {
+    if (this.#deps.guestNetworks.withAgent.has(guest)) return "connected";
+    return this.#restarted.has(guest) ? "restarted" : undefined;
+  }
+
   #timeoutMs(guest: GuestId): number | undefined {
-    const seconds = this.#deps.policy.promises.get(guest)?.placement?.agentTimeoutSeconds;
-    return seconds === undefined ? undefined : seconds * 1_000;
+    const { policy, agent } = this.#deps;
+    const seconds =
+      policy.promises.get(guest)?.placement?.agentTimeoutSeconds ??
+      agent.guestRules[guest]?.agentTimeoutSeconds ??
+      agent.guestDefaults.agentTimeoutSeconds;
+    return seconds ? seconds * 1_000 : undefined;
   }
 
   #excuses(guest: GuestId, { wasInterrupted }: Watched): Excuses {

@@ -25,12 +25,8 @@ interface Tracked {
 }
 
 const readsPerTick = 8;
-/** Without a timeout, a hung guest agent occupies one of libvirtd's 20 workers until it responds or stops. */
-const unlimitedCallsMax = 3;
-/**
- * Once all calls without a timeout are this old, one at a time gets a timeout: a last resort, as it taints the domain.
- */
-const hungMs = 10_000;
+/** A hung guest agent occupies one of libvirtd's 20 workers for 5 s. */
+const agentCallsMax = 3;
 /** How long a guest without an address is assumed to be booting. */
 const bootingMs = 180_000;
 const intervalMinMs = 2_000;
@@ -41,13 +37,14 @@ const pausePerCopyMs = 2;
 
 export class GuestNetworks implements Service {
   readonly replicated: ReplicatedValue<"guest-networks">;
+  /** The guests whose guest agent has opened its channel since they last started, resumed or rebooted. */
+  readonly withAgent = new Set<GuestId>();
   readonly #deps: Dependencies;
   readonly #uplinks: Pick<Uplinks, "problem">;
   readonly #tracked = new Map<GuestId, Tracked>();
   readonly #reading = new Set<GuestId>();
-  readonly #awaitingAgent = new Map<GuestId, (hasTimeLimit: boolean) => Promise<void>>();
-  /** The start time of each guest agent call in progress, on the boot-time clock. */
-  readonly #askingAgent = new Map<GuestId, number>();
+  readonly #awaitingAgent = new Map<GuestId, () => Promise<void>>();
+  readonly #askingAgent = new Set<GuestId>();
   #notice: NoticeOf<"guest-networks"> | undefined;
   #hasChanged = false;
   #publishMs = 0;
@@ -65,6 +62,7 @@ export class GuestNetworks implements Service {
       const domain = domains.byName.get(guest);
       if (domain !== undefined && isActive(domain.state) && domain.run === run && policy.guests.has(guest)) continue;
       this.#tracked.delete(guest);
+      this.withAgent.delete(guest);
       this.#awaitingAgent.delete(guest);
       this.#hasChanged = true;
     }
@@ -83,6 +81,7 @@ export class GuestNetworks implements Service {
 
   onRestarted(guest: GuestId): void {
     const tracked = this.#tracked.get(guest);
+    this.withAgent.delete(guest);
     if (tracked !== undefined) Object.assign(tracked, { sinceMs: this.#deps.clock.now().bootMs, dueMs: 0 });
   }
 
@@ -122,7 +121,10 @@ export class GuestNetworks implements Service {
         if (tracked.wiring.macs.length === 0) this.#set(tracked, source, []);
         else await this.#find(tracked, probes, source);
       if (!tracked.wiring.isAgentConnected) this.#set(tracked, "agent", []);
-      else this.#awaitingAgent.set(guest, (hasTimeLimit) => this.#findByAgent(tracked, probes, hasTimeLimit));
+      else if (this.#tracked.get(guest) === tracked) {
+        this.withAgent.add(guest);
+        this.#awaitingAgent.set(guest, () => this.#findByAgent(tracked, probes));
+      }
       this.#queryAgents();
     } catch {
       // The regular hypervisor poll already reports an unreachable hypervisor or a missing guest.
@@ -133,32 +135,26 @@ export class GuestNetworks implements Service {
 
   #queryAgents(): void {
     for (const [guest, ask] of this.#awaitingAgent) {
-      const nowMs = this.#deps.clock.now().bootMs;
-      const { size } = this.#askingAgent;
-      const allHang = size === unlimitedCallsMax && Math.max(...this.#askingAgent.values()) <= nowMs - hungMs;
-      if (size >= unlimitedCallsMax && !allHang) return;
+      if (this.#askingAgent.size >= agentCallsMax) return;
       if (this.#askingAgent.has(guest)) continue;
       this.#awaitingAgent.delete(guest);
-      this.#askingAgent.set(guest, nowMs);
-      void ask(allHang).finally(() => {
+      this.#askingAgent.add(guest);
+      void ask().finally(() => {
         this.#askingAgent.delete(guest);
         this.#queryAgents();
       });
     }
   }
 
-  /** A hung call would block the pings of `AgentWatch`, so a watched guest must first respond to a ping. */
-  async #findByAgent(tracked: Tracked, probes: GuestProbes, hasTimeLimit: boolean): Promise<void> {
-    const isWatched = this.#deps.policy.promises.get(tracked.guest)?.placement?.agentTimeoutSeconds !== undefined;
-    if (isWatched && (await probes.ping(tracked.guest)) !== "answered") return;
-    await this.#find(tracked, probes, "agent", hasTimeLimit);
+  /** A call that hangs would delay the pings of `AgentWatch`, so the guest agent must first respond to a ping. */
+  async #findByAgent(tracked: Tracked, probes: GuestProbes): Promise<void> {
+    if ((await probes.ping(tracked.guest)) === "answered") await this.#find(tracked, probes, "agent");
   }
 
   /** If the source fails, its last result is kept. */
-  async #find(tracked: Tracked, probes: GuestProbes, source: keyof Tracked["found"], hasTimeLimit = false) {
+  async #find(tracked: Tracked, probes: GuestProbes, source: keyof Tracked["found"]): Promise<void> {
     const { guest, wiring: { macs = [] } = {} } = tracked;
-    const call = hasTimeLimit ? probes.agentAddressesWithTimeout(guest, macs) : probes.addresses(guest, source, macs);
-    const found = await call.catch(() => undefined);
+    const found = await probes.addresses(guest, source, macs).catch(() => undefined);
     if (found !== undefined) this.#set(tracked, source, found);
   }
 

@@ -18,8 +18,10 @@ export interface GuestItem {
   /** While the state is unknown: the host on which the guest may still run, and why. Absent if there is none. */
   readonly may_run_on?: { readonly host: string; readonly reason: string };
   /** The health condition that the guest's host reports, regardless of the current state. */
-  readonly condition?: "crashing" | "crashed" | "io-error" | "storage-lost" | "state-unknown";
+  readonly condition?: "crashing" | "crashed" | "io-error" | "storage-lost" | "state-unknown" | "unresponsive";
   readonly condition_reason?: string;
+  /** Set if the guest agent has stopped answering, although the guest still uses its disks or its network. */
+  readonly agent_silent?: true;
   /** The guest's IP addresses, as far as its host knows them. Absent from older releases. */
   readonly addresses?: readonly string[];
   readonly dead_uplink?: string;
@@ -58,7 +60,7 @@ export interface GuestItem {
   readonly age_seconds: number;
 }
 
-/** The hosts that policy allows for a guest, excluding its owner and hosts that are unreachable or being drained. */
+/** The hosts that policy allows for a guest, excluding its owner and hosts that are unreachable. */
 export interface Failover {
   /** The elements of the definition that no readiness check examines. They block nothing. */
   readonly unchecked?: readonly string[];
@@ -66,7 +68,13 @@ export interface Failover {
   /** Hosts that have not reported their readiness, such as those of older releases. Placement counts them as ready. */
   readonly unknown: readonly string[];
   /** Hosts that would not claim the guest. `unknown` is set if the host's check got no response. */
-  readonly obstacles: readonly { readonly host: string; readonly why: string; readonly unknown: boolean }[];
+  readonly obstacles: readonly {
+    readonly host: string;
+    readonly why: string;
+    readonly unknown: boolean;
+    /** Set for a drain that may still belong to a maintenance. */
+    readonly temporary?: true;
+  }[];
 }
 
 export interface ReplicationItem {

@@ -115,6 +115,15 @@ export interface FindingItem {
   readonly needs_look: boolean;
 }
 
+/** How many running guests would start on another host if their own were lost now. */
+export interface SurvivalItem {
+  readonly yes: number;
+  readonly no: number;
+  readonly unknown: number;
+  /** The first guests that would not, or may not. */
+  readonly examples: readonly { readonly name: string; readonly reason: string }[];
+}
+
 export interface StatusItem extends SiteStatus {
   readonly fleet: string;
   readonly host: string;
@@ -219,6 +228,8 @@ export interface StatusItem extends SiteStatus {
   readonly troubles: readonly { readonly host: string; readonly text: string; readonly code?: string | undefined }[];
   /** Absent from older releases. */
   readonly network?: PeerNetworkItem;
+  /** Absent from older releases. */
+  readonly survival?: SurvivalItem;
   /** The findings, most urgent first. Absent from older releases. */
   readonly findings?: readonly FindingItem[];
   /** The jobs that are unfinished or have failed, if there are any. */

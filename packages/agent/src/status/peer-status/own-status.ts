@@ -13,6 +13,7 @@ import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
 import { KeyCopyWatch } from "../../membership/key-copies.ts";
 import type { DiskAccess } from "../../storage/disk-access.ts";
 import type { RecordStore } from "../../store/record-store.ts";
+import type { AgentWatch } from "../health/agent-watch.ts";
 import type { DeadManMonitor } from "../health/dead-man-monitor.ts";
 import type { DiskSpaceMonitor } from "../health/disk-space-monitor.ts";
 import type { GuestHealth } from "../health/guest-health.ts";
@@ -24,7 +25,8 @@ type PassSummary = ReturnType<typeof summarize>;
 
 const summaries = new WeakMap<PassReport["promises"], PassSummary>();
 
-export interface StatusSources extends Pick<HostContext, "home" | "network" | "policy" | "domains" | "ownership"> {
+export interface StatusSources
+  extends Pick<HostContext, "clock" | "home" | "network" | "policy" | "domains" | "ownership"> {
   readonly store: Pick<RecordStore, "diskId" | "commit">;
   readonly membership: Membership;
   readonly hypervisors: Pick<HostHypervisors, "types" | "uris">;
@@ -32,6 +34,7 @@ export interface StatusSources extends Pick<HostContext, "home" | "network" | "p
   readonly health: Pick<HealthMonitor, "degraded">;
   readonly deadMan: Pick<DeadManMonitor, "heartbeat">;
   readonly guestHealth: Pick<GuestHealth, "latest" | "refresh" | "startFailures">;
+  readonly agentWatch: Pick<AgentWatch, "report">;
   readonly scsiFence: { readonly problems: readonly string[] };
   readonly diskAccess: Pick<DiskAccess, "warnings">;
   readonly diskSpace: Pick<DiskSpaceMonitor, "space">;
@@ -41,6 +44,9 @@ export interface StatusSources extends Pick<HostContext, "home" | "network" | "p
 /** Limits on entries and text lengths, chosen so that every status fits into one notice. */
 const limits = { hostProblems: 64, guests: 300, text: 1_000, changes: 200, changeText: 200 };
 
+/** After this time a drain is no longer taken for a maintenance. */
+const longDrainMs = 2 * 3_600_000;
+
 const clip = (text: string) => text.slice(0, limits.text);
 
 export class OwnStatus {
@@ -48,12 +54,16 @@ export class OwnStatus {
   readonly reports: { readonly [Kind in ReportKindWith<"publish">]: () => NoticeOf<Kind> | undefined } = {
     "failed-promises": () => this.#failedPromises(),
     "unknown-guests": () => this.#unknownGuests(),
+    "silent-guests": () => this.#sources.agentWatch.report(),
+    drain: () => this.#drain(),
     holds: () => this.#holds(),
     watchdog: () => this.#watchdog(),
   };
   readonly #sources: StatusSources;
   readonly #keyCopies: KeyCopyWatch;
   #hadUnknownGuests = false;
+  #drainedSinceMs: number | undefined;
+  #hadLongDrain = false;
 
   constructor(sources: StatusSources) {
     this.#sources = sources;
@@ -144,6 +154,16 @@ export class OwnStatus {
     const guests = [...local, ...managed].slice(0, limits.guests).map(({ guest, why }) => ({ guest, why: clip(why) }));
     this.#hadUnknownGuests ||= guests.length > 0;
     return this.#hadUnknownGuests ? { kind: "unknown-guests", guests } : undefined;
+  }
+
+  /** Returns undefined until a drain has lasted long. The time begins again when the agent starts. */
+  #drain(): NoticeOf<"drain"> | undefined {
+    const { clock, ownership } = this.#sources;
+    const nowMs = clock.now().bootMs;
+    this.#drainedSinceMs = ownership.standing().drainTerms && (this.#drainedSinceMs ?? nowMs);
+    const isLong = nowMs - (this.#drainedSinceMs ?? nowMs) >= longDrainMs;
+    this.#hadLongDrain ||= isLong;
+    return this.#hadLongDrain ? { kind: "drain", version: 1, isLong } : undefined;
   }
 
   /** Only acknowledges holds, which spread through the voters. Returns undefined if this host never knew one. */

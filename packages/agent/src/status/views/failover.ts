@@ -89,14 +89,18 @@ function judgeHosts(guest: GuestId, key: string, owner: HostId | null, snapshot:
     const conditions = found ? { ...hostConditions(on), ...readinessConditions(found) } : hostConditions(on);
     const obstacle = obstacleTo("failover", conditions);
     if (obstacle === undefined) (found === undefined && reportsReadiness(snapshot, host) ? ready : unknown).push(host);
-    // A drain is brief, but a cordon may last. It is listed, so that a guest without failover is reported.
     else if (conditions.cordoned) obstacles.push({ host, why: "it is cordoned", unknown: false });
     else if (obstacle === "hypervisor")
       obstacles.push({ host, why: "its hypervisor is not responding", unknown: false });
-    else if (obstacle !== "draining" && found)
-      obstacles.push({ host, why: found.why, unknown: obstacle === "unknown" });
+    else if (obstacle === "draining") obstacles.push(drainObstacle(host, snapshot));
+    else if (found) obstacles.push({ host, why: found.why, unknown: obstacle === "unknown" });
   }
   return { ready, unknown, obstacles };
+}
+
+function drainObstacle(host: HostId, { drains }: AgentSnapshot): Failover["obstacles"][number] {
+  if (drains?.get(host)?.isLong !== true) return { host, why: "it is drained", unknown: false, temporary: true };
+  return { host, why: "it has been drained for hours; `berth undrain` ends that", unknown: false };
 }
 
 /** A replica that Berth does not manage can take the guest only while its peer is up. */

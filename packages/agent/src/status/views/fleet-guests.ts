@@ -294,6 +294,8 @@ const networkReports = memoizePerSnapshot(
     ),
 );
 
+const hungText = "its guest agent does not answer, and it uses neither its disks nor its network";
+
 function item(known: KnownGuest, copy: Copy, snapshot: AgentSnapshot, duplicate: boolean): GuestItem {
   const { places, troubles, claims } = snapshot;
   const { guest, promise, view, adverts, claim } = known;
@@ -342,6 +344,10 @@ function item(known: KnownGuest, copy: Copy, snapshot: AgentSnapshot, duplicate:
   if (plain.length > 0) result.plain_overlays = plain;
   const stopped = stoppedOf(snapshot, guest);
   if (stopped !== undefined) result.stopped = stopped;
+  const silent = snapshot.silentGuests?.get(copy.host ?? "")?.guests.find((one) => one.guest === guest);
+  if (silent?.isHung === true && copy.state === "running")
+    [result.condition, result.condition_reason] = ["unresponsive", hungText];
+  else if (silent && copy.state === "running") result.agent_silent = true;
   const condition = troubles?.get(copy.host ?? "")?.ailing?.find((one) => one.guest === guest);
   if (condition && copy.state !== "unknown")
     [result.condition, result.condition_reason] = [condition.condition, condition.why];

@@ -18,6 +18,7 @@ import { reachabilityByHost, seconds, unreachableItems } from "./reachability.ts
 import { replicationItems } from "./replication.ts";
 import { explainedMax, isNotRunning, obstaclesOf, obstacleText, runsNowhere } from "./runs-nowhere.ts";
 import { siteStatus } from "./site-status.ts";
+import { survivalItem } from "./survival.ts";
 import { awaitedDisks, driftedDisks } from "./waiting-changes.ts";
 
 /** How far back alarms are shown. `berth events` has the older ones. */
@@ -29,7 +30,8 @@ export function statusItem(snapshot: AgentSnapshot, events: readonly AgentEvent[
   const status = statusFacts(snapshot, events);
   const guests = guestItems(snapshot);
   const operations = operationItems(status, guests, snapshot.moves?.() ?? []);
-  return { ...status, ...(operations.length > 0 && { operations }), findings: findingsOf({ status, guests }) };
+  const [survival, findings] = [survivalItem(status, guests), findingsOf({ status, guests })];
+  return { ...status, ...(operations.length > 0 && { operations }), survival, findings };
 }
 
 export type StatusWithFindings = StatusItem & Required<Pick<StatusItem, "findings">>;

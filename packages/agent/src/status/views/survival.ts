@@ -1,6 +1,6 @@
-/** Judges whether a guest fails over by itself. The status page, the findings and `berth plan` share this verdict. */
+/** Judges whether a guest fails over by itself. Status, metrics, the page and `berth plan` share this verdict. */
 import { listed } from "../findings/finding.ts";
-import type { GuestItem, StatusItem } from "../items/status-items.ts";
+import type { GuestItem, StatusItem, SurvivalItem } from "../items/status-items.ts";
 import { blockedText } from "./failover-text.ts";
 
 export interface Survival {
@@ -22,6 +22,25 @@ const survives: Survival = { verdict: "yes", reason: "" };
 export function survivalOf(status: SurvivalInput, copies: readonly GuestItem[]): ReadonlyMap<GuestItem, Survival> {
   const judge = survivalJudge(status);
   return new Map(copies.filter(({ state }) => state === "running").map((copy) => [copy, judge(copy)]));
+}
+
+const examplesMax = 3;
+
+export function survivalItem(status: SurvivalInput, copies: readonly GuestItem[]): SurvivalItem {
+  const judged = [
+    ...survivalOf(
+      status,
+      copies.filter((copy) => copy.protected),
+    ),
+  ];
+  const having = (verdict: Survival["verdict"]) => judged.filter(([, each]) => each.verdict === verdict);
+  const [no, unknown] = [having("no"), having("unknown")];
+  return {
+    yes: judged.length - no.length - unknown.length,
+    no: no.length,
+    unknown: unknown.length,
+    examples: [...no, ...unknown].slice(0, examplesMax).map(([{ name }, { reason }]) => ({ name, reason })),
+  };
 }
 
 /** Returns a function that judges a copy whose host is lost, or would be. */

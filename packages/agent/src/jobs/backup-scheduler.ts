@@ -11,14 +11,14 @@ import { isDue, needsVerification } from "@berth/records/backups/schedule";
 import { backupJobName, isFinished } from "@berth/records/jobs/job";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { BackupPlan } from "@berth/runtime/config/backup-plan";
+import { knownGuest, promisedGuests, whyExcluded, whyNotInPlain } from "../backups/guest-identity.ts";
 import type { HostContext } from "../core/host-context.ts";
 import { ReplicatedValue } from "../core/replicated-value.ts";
 import type { NoticeOf, Service } from "../core/service.ts";
-import { commandText, type GuestCommand } from "../jobs/commands/command-table.ts";
-import type { JobApi } from "../jobs/commands/plan-job.ts";
-import type { GuestJob } from "../jobs/engine/job-schema.ts";
-import { reachableHosts, type TaskDependencies } from "../jobs/tasks/task-context.ts";
-import { knownGuest, promisedGuests, whyExcluded, whyNotInPlain } from "./guest-identity.ts";
+import { commandText, type GuestCommand } from "./commands/command-table.ts";
+import type { JobApi } from "./commands/plan-job.ts";
+import type { GuestJob } from "./engine/job-schema.ts";
+import { reachableHosts, type TaskDependencies } from "./tasks/task-context.ts";
 
 interface Dependencies extends TaskDependencies, Pick<HostContext, "clock"> {
   readonly jobs: {
