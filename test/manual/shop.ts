@@ -34,11 +34,12 @@ export function tutorialStage(machines: MachineRoom): Stage {
       // The image halts, so it ignores a request to shut down.
       "the hosts get simulated watchdog devices": () =>
         onHosts(`${simulateWatchdog}; echo 'shutdown_timeout: 1' > /etc/berth/conf.d/test.yaml`),
-      "the cloud image is downloaded, and the shares are mounted": () => {
+      "the hosts mount the shares": () => {
         for (const host of hosts) machines.mountAsNas(host);
-        onHosts(`set -e; cd; ${createImage}; install -D key.pub .ssh/id_ed25519.pub
-          mkdir -p /share/backup /srv/backup; mount --bind /share/backup /srv/backup`);
+        onHosts("mkdir -p /share/backup /srv/backup; mount --bind /share/backup /srv/backup");
       },
+      "the cloud image is downloaded": () =>
+        onHosts(`set -e; cd; ${createImage}; install -D key.pub .ssh/id_ed25519.pub`),
       "h1 runs web1 and db1 without Berth": () => ["web1", "db1"].map((guest) => machines.startGuest("h1", guest)),
     },
   };

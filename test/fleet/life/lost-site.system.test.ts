@@ -22,9 +22,14 @@ function mountStorage(host: string): void {
 beforeAll(async () => {
   await site.open();
   for (const folder of ["backup", "guests/main"]) mkdirSync(site.file(folder));
-  for (const host of site.hosts) mountStorage(host);
+  for (const host of site.hosts) {
+    mountStorage(host);
+    // Mounts do not propagate to the units of these hosts.
+    site.on(host, "systemctl restart berth-agent");
+  }
   copyFileSync(cloudImage(), site.file("debian.qcow2"));
-  site.on("h1", "ssh-keygen -q -t ed25519 -N '' -f /share/key && berth pool add main dir:/srv/guests/main");
+  site.on("h1", "ssh-keygen -q -t ed25519 -N '' -f /share/key");
+  await site.succeeds("h1", "berth pool add main dir:/srv/guests/main");
 });
 
 afterAll(() => site.machines.close());
