@@ -40,6 +40,8 @@ export function tutorialStage(machines: MachineRoom): Stage {
       },
       "the cloud image is downloaded": () =>
         onHosts(`set -e; cd; ${createImage}; install -D key.pub .ssh/id_ed25519.pub`),
+      "the guest runs on h1": () =>
+        soon(machines, "h1", "virsh domstate blog | grep running || berth move blog --to h1"),
       "h1 runs web1 and db1 without Berth": () => ["web1", "db1"].map((guest) => machines.startGuest("h1", guest)),
     },
   };
