@@ -59,21 +59,23 @@ it("backs up a Debian guest with UEFI and a TPM while its PostgreSQL commits row
 });
 
 it("restores the fleet on new machines and empty storage, with every row that was committed before", async () => {
+  const [pool, image] = [site.file("guests/main"), site.file("debian.qcow2")];
   for (const host of site.hosts) await site.machines.lose(host);
-  rmSync(site.file("guests/main"), { recursive: true });
-  rmSync(site.file("debian.qcow2"));
-  mkdirSync(site.file("guests/main"));
+  for (const path of [pool, image]) rmSync(path, { recursive: true });
+  mkdirSync(pool);
   for (const host of site.hosts) {
     await site.machines.replace(host);
-    site.on(host, "dpkg -i /share/*.deb");
     mountStorage(host);
+    site.on(host, "dpkg -i /share/*.deb");
   }
 
   const manual = readFileSync(new URL("../../../docs/backups.md", import.meta.url), "utf8");
   const section = manual.split("\n## ").find((text) => text.startsWith("Restore the whole fleet")) ?? "";
   const steps = [...section.replaceAll(/\bnas\b/g, "h3").matchAll(/^ {4}(\w+)# (.*)$/gm)];
   expect(steps).toHaveLength(5);
-  for (const [, host = "", command] of steps) await site.succeeds(host, `cd /media/stick; ${command}`);
+  // The agents need a moment before they accept the reset, and before every member has reported its guests.
+  for (const [, host = "", command] of steps)
+    await vi.waitFor(() => site.on(host, `cd /media/stick; ${command}`), { timeout: 90_000, interval: 2_000 });
 
   const rows = await site.inGuest(
     "db1",
