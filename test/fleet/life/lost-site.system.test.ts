@@ -75,7 +75,10 @@ it("restores the fleet on new machines and empty storage, with every row that wa
   expect(steps).toHaveLength(5);
   // The agents need a moment before they accept the reset, and before every member has reported its guests.
   for (const [, host = "", command] of steps)
-    await vi.waitFor(() => site.on(host, `cd /media/stick; ${command}`), { timeout: 90_000, interval: 2_000 });
+    await vi.waitFor(() => site.on(host, `cd /media/stick; USER=root ${command}`), {
+      timeout: 90_000,
+      interval: 2_000,
+    });
 
   const rows = await site.inGuest(
     "db1",
