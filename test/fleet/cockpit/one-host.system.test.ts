@@ -66,3 +66,28 @@ it("a job outlasts a reload", async () => {
   await textOf("#jobs tbody tr").toMatch(/berth clone web1 web2done/);
   await succeeds("virsh domstate web2 | grep running");
 });
+
+it("backs a guest up, and restores it", async () => {
+  run("mkdir /srv/backup && berth backup setup /srv/backup --key-file /root/recovery.key");
+  await click("#guests tbody a", "web2");
+  await click("#guest [name=Backups]");
+  await textOf(":modal").toContain("web2 has no backups");
+  await click(":modal button", "Back up now");
+  await proceed(/web2/);
+  await click("#guest [name=Backups]");
+  await click(":modal button", "Restore");
+  await click(":modal button", "Dry run");
+  await proceed(/is restored to/);
+  expect(run("virsh domblklist web2")).toContain("berth-web2-vda-");
+});
+
+it("brings up a clone that policy keeps down, and resets it", async () => {
+  run("berth clone web1 web3 --down");
+  expect(run("berth start web3")).toContain("`berth set web3 --up` starts it");
+  await click("#guests tbody a", "web3");
+  await click('#guest [name="Bring up"]');
+  await proceed(/Policy lets web3 run/);
+  await succeeds("virsh domstate web3 | grep running");
+  await click("#guest [name=Reset]");
+  await proceed(/will be reset/);
+});

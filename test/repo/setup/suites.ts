@@ -31,7 +31,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   backups: {
     description: "backups and restores of guests, and the rebuild of a fleet that has lost every machine and disk",
     files: ["test/fleet/backups/*.system.test.ts"],
-    needs: ["libvirt", "fuse"],
+    needs: ["libvirt", "fuse", "virtnbdbackup"],
   },
   bench: {
     description: "each part of the benchmark at a tiny size, without judging its times",
