@@ -120,12 +120,17 @@ export class LabHost implements Host {
     for (const file of ["system", "hook", "state"]) rmSync(`${this.machine.directory}/${file}`, { recursive: true });
   }
 
-  start(daemon: Daemon): Promise<void> {
-    return startService(this.machine, this.#berth, daemon, "Restart=no");
+  /** A killed agent's unit waits for its restart, because a unit that has failed or stopped would end the standby. */
+  async start(daemon: Daemon): Promise<void> {
+    const unit = `berth-${daemon}`;
+    const isWaiting = (await this.machine.run(`systemctl show -P SubState ${unit}`)) === "auto-restart";
+    if (isWaiting) await this.machine.run(`systemctl restart ${unit}`);
+    else await startService(this.machine, this.#berth, daemon, "Restart=on-abort\nRestartSec=1d");
   }
 
   async stopAgent(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
-    const kill = signal === "SIGKILL" ? "systemctl kill --kill-whom=main --signal=KILL berth-agent" : "";
-    await this.machine.run(`${kill}\nsystemctl stop berth-agent`);
+    const kill = `systemctl kill --kill-whom=main --signal=KILL berth-agent
+      until [ "$(systemctl show -P SubState berth-agent)" = auto-restart ]; do sleep 0.5; done`;
+    await this.machine.run(signal === "SIGKILL" ? kill : "systemctl stop berth-agent");
   }
 }
