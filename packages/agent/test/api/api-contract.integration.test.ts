@@ -1,5 +1,6 @@
 /** The tests share one fleet, and run in order. Every exchange is checked against the agent's OpenAPI document. */
 import { execFileSync } from "node:child_process";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { ApiFleet, waitMs } from "../../../../test/support/api-fleet.ts";
@@ -183,6 +184,15 @@ it("stores a setting, and a pool only if its hosts can use it", async () => {
   expect((await get("/v1/pools")).value.items).toEqual([]);
   const valid = setting("guest_defaults.mode", "quorum");
   await waitFor("all have it", async () => (await succeeded(post("/v1/settings", valid))).lacking.length === 0);
+});
+
+it("describes the backups once they are set up", async () => {
+  expect(await refusal(post("/v1/backups/list", {}))).toMatch(/^409 .*not set up/);
+  const directory = join(fleet.directory, "backups");
+  mkdirSync(directory);
+  await fleet.berth("h1", "backup", "setup", directory, "--key-file", join(fleet.directory, "recovery.key"));
+  expect((await succeeded(post("/v1/backups/list", { guest: "web1" }))).items).toEqual([]);
+  await waitFor("status has the backups", async () => (await get("/v1/status")).value.items[0].backups);
 });
 
 it.each(["nas", "desk"])("%s leaves the volumes of a pool to the hosts that run guests", async (host) => {

@@ -27,20 +27,16 @@ export function survivalOf(status: SurvivalInput, copies: readonly GuestItem[]):
 const examplesMax = 3;
 
 export function survivalItem(status: SurvivalInput, copies: readonly GuestItem[]): SurvivalItem {
-  const judged = [
-    ...survivalOf(
-      status,
-      copies.filter((copy) => copy.protected),
-    ),
-  ];
-  const having = (verdict: Survival["verdict"]) => judged.filter(([, each]) => each.verdict === verdict);
-  const [no, unknown] = [having("no"), having("unknown")];
-  return {
-    yes: judged.length - no.length - unknown.length,
-    no: no.length,
-    unknown: unknown.length,
-    examples: [...no, ...unknown].slice(0, examplesMax).map(([{ name }, { reason }]) => ({ name, reason })),
-  };
+  const judge = survivalJudge(status);
+  const counts = { yes: 0, no: 0, unknown: 0 };
+  const examples: SurvivalItem["examples"][number][] = [];
+  for (const copy of copies) {
+    if (!copy.protected || copy.state !== "running") continue;
+    const { verdict, reason } = judge(copy);
+    counts[verdict] += 1;
+    if (verdict !== "yes" && examples.length < examplesMax) examples.push({ name: copy.name, reason });
+  }
+  return { ...counts, examples };
 }
 
 /** Returns a function that judges a copy whose host is lost, or would be. */
