@@ -6,14 +6,15 @@ import { localDisk } from "./local-disk.ts";
 import { preparation } from "./manual.ts";
 import type { PoolKind } from "./pool-contract.ts";
 
-const mount = (host: Machine) => host.run(`modprobe nfsv4; ${preparation("dir", host.name)}`);
+const mount = (host: Machine) =>
+  host.run(`modprobe nfsv4; ${preparation("dir", host.name)}\nmount --mkdir -t nfs4 nas:/backups /mnt/backups`);
 
 export const nfsPool: PoolKind = {
   format: "qcow2",
   hasSnapshots: true,
   type: "dir",
   listing: "ls /mnt/guests",
-  backups: "/mnt/guests/backups",
+  backups: "/mnt/backups",
   broken: () => ["dir:/var/lib", /On h2: no shared storage is mounted/],
   withVolume: (name, work) => `setpriv --reuid=libvirt-qemu ${work(`/mnt/guests/${name}.qcow2`)}`,
   start: () =>
@@ -21,9 +22,7 @@ export const nfsPool: PoolKind = {
       async (lab, hosts) => {
         const nas = await lab.boot("nas");
         await startNfsServer(nas, { leaseSeconds: 20, squash: "root_squash" });
-        await nas.run(
-          `install -d -o libvirt-qemu ${nfsExport}/guests; install -d -o nobody ${nfsExport}/guests/backups`,
-        );
+        await nas.run(`install -d -o libvirt-qemu ${nfsExport}/guests; install -d -o nobody ${nfsExport}/backups`);
         await Promise.all(hosts.map(mount));
         return {
           disk: await localDisk(hosts[0]),
