@@ -58,7 +58,8 @@ function argumentsOf({ path, format, options = [] }: Source): readonly string[] 
   const described = path.startsWith("/")
     ? { driver: format, file: { driver: isDevice ? "host_device" : "file", filename: path } }
     : path.startsWith("json:") && JSON.parse(path.slice(5));
-  if (!described) return [...objects, `--format=${format}`, path];
+  // Only files and devices have QEMU's locks.
+  if (!["file", "host_device"].includes(described?.file?.driver)) return [...objects, `--format=${format}`, path];
   const image = { ...described, "force-share": true, file: { ...described.file, locking: "off" } };
   return [...cache, `json:${JSON.stringify(image)}`];
 }
