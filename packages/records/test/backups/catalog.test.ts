@@ -1,0 +1,47 @@
+import { describe, expect, test } from "vitest";
+import { type Backup, GuestBackups, type GuestIdentity } from "../../src/backups/catalog.ts";
+import { backup, chain, damaged, db, disk, nameOf, verified } from "./example-backups.ts";
+
+describe("a guest's backups", () => {
+  const own = (guest: Partial<GuestIdentity>, saved: Partial<Backup["disks"][number]> = {}) =>
+    new GuestBackups([backup(1, undefined, { disks: [{ ...disk, ...saved }] })]).of({ ...db, ...guest }).length;
+
+  test("follow it to other disks, but do not pass to the next guest of its name", () => {
+    const moved = { disks: [{ ...disk, place: "/srv/other.qcow2" }] };
+    expect(own({})).toBe(1);
+    expect(own({ ...moved, earlierPlaces: [disk.place] })).toBe(1);
+    expect(own(moved)).toBe(0);
+    expect(own({ disks: [{ ...disk, ids: ["inode 2"] }] })).toBe(0);
+    expect([own({ deletedEpoch: 3 }), own({ deletedEpoch: 2 })]).toEqual([0, 1]);
+  });
+
+  test("stay its own when a local disk, an unreadable one or a pool's volume has another fingerprint", () => {
+    const volume = { place: "/srv/berth-db-vda-0f0f0f0f.qcow2" };
+    expect(own({ disks: [{ ...disk, shared: false, ids: ["inode 2"] }] })).toBe(1);
+    expect(own({ disks: [{ ...disk, ids: [] }] })).toBe(1);
+    expect(own({ disks: [{ ...disk, ...volume, ids: ["inode 2"] }] }, volume)).toBe(1);
+  });
+
+  test("are damaged if one of their bases is damaged or missing", () => {
+    const all = [backup(1, undefined, verified), backup(2, 1, damaged), backup(3, 2, verified), backup(5, 4)];
+    const backups = new GuestBackups(all);
+    expect(all.map((each) => backups.problemOf(each))).toEqual([
+      undefined,
+      "rot",
+      `it is based on ${nameOf(2)}, in which rot`,
+      `it is based on ${nameOf(4)}, which is missing`,
+    ]);
+    expect(all.map((each) => backups.isVerified(each))).toEqual([true, false, false, false]);
+    expect(backups.lastGood(backups.all)).toBe(all[0]);
+    expect(backups.nextSerial).toBe(6);
+  });
+
+  test("continue a chain only within its month, without damage, and with the same disks", () => {
+    const parent = (backups: readonly Backup[], day: number, targets = ["vda"]) =>
+      new GuestBackups(backups).parentFor(db, targets, { uuid: "u", name: nameOf(day) })?.serial;
+    expect(parent(chain(1, 2), 3)).toBe(2);
+    expect(parent(chain(1, 2), 32)).toBeUndefined();
+    expect(parent(chain(1, 2), 3, ["vda", "vdb"])).toBeUndefined();
+    expect(parent([backup(1, undefined, damaged), backup(2, 1)], 3)).toBeUndefined();
+  });
+});
