@@ -29,9 +29,9 @@ export function chooseBackup(catalog: Catalog, choice: BackupChoice) {
     (each) => each.createdMs <= atMs && each.name === (name ?? each.name),
   );
   const backup = matching.find((each) => own.includes(each)) ?? matching[0];
-  const backups = byUuid.get(backup?.uuid ?? "");
-  if (backup === undefined || backups === undefined)
+  if (backup === undefined)
     throw new Refusal(`${guest} has no ${(name ?? choice.atMs) === undefined ? "" : "such "}backup`);
+  const backups = byUuid.get(backup.uuid) as GuestBackups;
   const later = catalog.unreadable.find((each) => each.uuid === backup.uuid && each.name > backup.name);
   if (later !== undefined && (name ?? choice.atMs) === undefined)
     throw new Refusal(`the manifest of ${later.name} cannot be read; choose an earlier backup with --at`);

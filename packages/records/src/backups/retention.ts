@@ -19,8 +19,8 @@ export function expiredFolders(catalog: Catalog, retention: Retention, nowMs: nu
   const past = catalog.backups.filter(({ createdMs }) => createdMs <= nowMs);
   /** Whether the fleet has made backups on `count` later days, or in as many later months. */
   const isFollowed = (unitOf: (backup: Backup) => number, count: number) => {
-    const first = [...new Set(past.map(unitOf))].sort((a, b) => b - a)[count - 1];
-    return (backup: Backup) => count === 0 || (first !== undefined && unitOf(backup) < first);
+    const first = [...new Set(past.map(unitOf))].sort((a, b) => b - a)[count - 1] ?? Number.NEGATIVE_INFINITY;
+    return (backup: Backup) => count === 0 || unitOf(backup) < first;
   };
   const hasLaterDays = isFollowed(({ createdMs }) => Math.floor(createdMs / dayMs), retention.keepDays);
   const hasLaterMonths = isFollowed(monthOf, retention.keepMonths);

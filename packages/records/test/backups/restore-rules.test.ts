@@ -65,7 +65,8 @@ describe("a restore", () => {
     expect(() => chosen(catalogOf([other]), { ...choice, guest: "web" })).toThrow("web has no backup");
   });
 
-  test("ignores the unreadable manifests of other guests", () => {
+  test("heeds only the unreadable manifests of later backups of the same guest", () => {
+    expect(chosen(catalogOf([backup(2)], { unreadable: [{ uuid: "u", name: nameOf(2) }] }))).toEqual([2, true]);
     expect(chosen(catalogOf([backup(2)], { unreadable: [{ uuid: "v", name: nameOf(3) }] }))).toEqual([2, true]);
   });
 });
