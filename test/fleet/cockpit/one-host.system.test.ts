@@ -82,7 +82,8 @@ it("backs a guest up, and restores it", async () => {
 });
 
 it("brings up a clone that policy keeps down, and resets it", async () => {
-  run("berth clone web1 web3 --down");
+  await fill("Clone", { clone: "web3", "--down": true });
+  await proceed(/web3/);
   expect(run("berth start web3")).toContain("`berth set web3 --up` starts it");
   await click("#guests tbody a", "web3");
   await click('#guest [name="Bring up"]');
