@@ -9,6 +9,7 @@ import { nasPath } from "../support/fleet/fleet-host.ts";
 import { until } from "../support/until.ts";
 import type { Target } from "./figures.ts";
 import { markdown } from "./markdown.ts";
+import { sum } from "./plateau.ts";
 import { bySize, type Size } from "./size.ts";
 import { cpuSecondsOf } from "./usage.ts";
 
@@ -34,7 +35,17 @@ export async function benchBackups(size: Size): Promise<readonly Target[]> {
   );
   const sh = (script: string) => site.owner.libvirtd.run("bash", "-eo", "pipefail", "-c", script);
   const berth = (line: string) => measure(site, () => site.berth(`${line} --timeout 30m`));
-  const peer = (script: string) => measure(site, () => sh(script));
+  // The script's parent is outside the host, whose processes therefore do not account for its time.
+  const peer = async (script: string): Promise<Cost> => {
+    let times = "";
+    const cost = await measure(site, async () => {
+      times = (await sh(`{ ${script}\n} >/dev/null; times`)).stdout;
+    });
+    const seconds = [...times.matchAll(/(\d+)m([\d.]+)s/g)].map(
+      ([, minutes, rest]) => 60 * Number(minutes) + Number(rest),
+    );
+    return { ...cost, cpuSeconds: cost.cpuSeconds + sum(seconds) };
+  };
   const backupsOf = async (guest: string) => (await site.agent().backupList({ guest })).items;
   // The agent verifies a guest's first backup at once, which must not slow the next measurement.
   const verified = (guest: string) =>
