@@ -1,4 +1,7 @@
-/** Backups and restores of single guests. The tests build on each other. */
+/**
+ * Backups and restores of single guests. The tests build on each other.
+ * @module-tag exclusive
+ */
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { timeoutMs } from "../jobs/site.ts";
