@@ -34,7 +34,9 @@ async function stop(guest: string, options: Options, session: Session): Promise<
   const end = options.for === undefined ? `until \`${startCommand(guest)}\`` : `for ${options.for}`;
   const sentence = `${guest} will be shut down, and stays off on every host ${end}.`;
   const wasOff = (await copiesOf(guest, client)).every(isOff);
-  const jobs = wasOff ? [] : ((await client.status()).items[0]?.jobs ?? []);
+  // The status only serves a warning, so its failure must not prevent the stop.
+  const status = wasOff ? undefined : await client.status().catch(() => undefined);
+  const jobs = status?.items[0]?.jobs ?? [];
   for (const { command } of jobs.filter(
     (job) => job.guest === guest && job.state === "running" && job.step === "clone",
   ))
