@@ -14,7 +14,7 @@ import { linear, linkedHosts, soon, useMirroredSite } from "./drbd-site.ts";
 const count = 50;
 const site = useMirroredSite({ sdb: linear(1, 420), sdc: linear(421, 420) }, 841);
 const { berth, ask } = site;
-const patiently = { timeout: 600_000, interval: 3_000 };
+const patiently = { timeout: 900_000, interval: 5_000 };
 /** Each begins with its own name. */
 const copies = Array.from(
   { length: count - 2 },
@@ -89,12 +89,14 @@ it("status names every volume of a dead disk, and one command restores them", as
   const { items } = await agentClient({ socketPath: site.bed.socketOf("h1") }).status();
   expect(items[0]?.replication?.filter(({ state }) => state === "degraded")).toHaveLength(count);
   await site.sh("h1", "vgcreate vg0 /dev/mapper/sdc");
-  await timed("the repair", () => berth("pool repair main --timeout 13m"));
+  // Each volume takes a dozen programs, which start slowly in User-mode Linux.
+  const repair = () => site.machine("h1").run("berth pool repair main --timeout 40m", { timeoutMs: 2_500_000 });
+  await timed("the repair", repair);
   await untilAllInSync();
   const read = `for name in ${copies.join(" ")}; do dd if=/dev/vg0/$name bs=512 count=1 iflag=direct status=none | head -n 1; done`;
   expect((await site.sh("h1", read)).split("\n")).toEqual(copies);
   await checkData(site.bed, (await nextWrite(site.bed)).host);
-});
+}, 3_600_000);
 
 it("no agent has lost its lease or restarted meanwhile", async () => {
   const logs = site.bed.logs();

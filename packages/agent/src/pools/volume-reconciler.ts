@@ -26,6 +26,7 @@ import type { DiskAccess } from "../storage/disk-access.ts";
 import type { StateRecordStore } from "../storage/records/state-record-store.ts";
 import type { ReplicaController } from "../storage/replica-controller.ts";
 import type { WatchedVolume } from "../storage/replication-monitor.ts";
+import { DiskProbe } from "./disk-probe.ts";
 import type { PoolService } from "./pool-service.ts";
 import { hasVolume } from "./volume-records.ts";
 
@@ -43,7 +44,6 @@ interface Notes {
   /** The last action, and when it may be repeated. */
   retry?: { readonly action: Upkeep; readonly atMs: number; readonly pauseMs: number } | undefined;
   problem?: string | undefined;
-  hasReadError?: boolean;
   lastDisk?: string | undefined;
   hasBeenUp?: boolean;
   isAdopted?: boolean;
@@ -51,8 +51,6 @@ interface Notes {
 }
 
 const pausesMs = { first: 4_000, last: 60_000 };
-/** One volume is read in each period. All are read once one has failed, because they usually share a disk. */
-const probeMs = 10_000;
 
 const doing: Readonly<Record<Upkeep, string>> = {
   start: "come up",
@@ -72,7 +70,10 @@ export class VolumeReconciler implements Service {
   #known: readonly VolumeResource[] = [];
   #running: Promise<void> | undefined;
   #probing: Promise<void> | undefined;
-  #probe = { turn: 0, dueMs: 0, readsAll: false };
+  readonly #probe = new DiskProbe<VolumeResource>(
+    hasReadError,
+    (resource) => !this.#deps.pools.replicas.isChanging(resource.name) && isMapped(resource),
+  );
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
@@ -88,6 +89,7 @@ export class VolumeReconciler implements Service {
     for (const name of this.#notes.keys())
       if (!resources.some((each) => each.name === name)) {
         this.#notes.delete(name);
+        this.#probe.forget(name);
         this.#deps.pools.down.delete(name);
         this.#logged.delete(name);
       }
@@ -96,7 +98,7 @@ export class VolumeReconciler implements Service {
       this.#running = undefined;
     });
     // A read can hang, so the other work does not wait for it.
-    this.#probing ??= this.#probeDisks(resources).finally(() => {
+    this.#probing ??= this.#probe.pass(resources, performance.now()).finally(() => {
       this.#probing = undefined;
     });
   }
@@ -110,14 +112,14 @@ export class VolumeReconciler implements Service {
     return this.#known.flatMap((resource) => {
       const { name } = resource;
       if (!present.includes(name) || this.#jobsOn(name, undefined)) return [];
-      const { problem = "", hasReadError } = this.#notesOf(name);
+      const { problem = "" } = this.#notesOf(name);
       const state = replicaState(resource);
       const whyDown = state === "" ? `down${problem && `: ${problem}`}` : undefined;
       return {
         guest: this.#guestOf(name) ?? name,
         resource: name,
         state,
-        problem: whyDown ?? (hasReadError ? "its disk cannot be read" : undefined),
+        problem: whyDown ?? (this.#probe.hasFailed(name) ? "its disk cannot be read" : undefined),
       };
     });
   }
@@ -171,7 +173,7 @@ export class VolumeReconciler implements Service {
     const [, connection, role = "", disk = "", peerDisk = ""] =
       /cs:(\w+) ro:(\w+)\/\w+ ds:(\w+)\/(\w+)/.exec(replicaState(resource)) ?? [];
     const notes = this.#notesOf(name);
-    if (disk === "Diskless" && notes.lastDisk !== disk) Object.assign(this.#probe, { dueMs: 0, readsAll: true });
+    if (disk === "Diskless" && notes.lastDisk !== disk) this.#probe.suspect(name);
     notes.lastDisk = disk;
     notes.hasBeenUp ||= connection !== undefined;
     const holder = diskAccess.holderOf(devicePath(name));
@@ -180,7 +182,7 @@ export class VolumeReconciler implements Service {
       state: connection === undefined ? undefined : { connection, role, disk, peerDisk },
       hasBeenUp: notes.hasBeenUp,
       isInJob: this.#jobsOn(name, holder),
-      hasDeadDisk: notes.hasReadError === true && isMapped(resource),
+      hasDeadDisk: this.#probe.hasFailed(name) && isMapped(resource),
       isRejoined: replicas.keeper.usersOf(name).some((guest) => policy.promises.has(guest)),
       hasLinkAddress: connection === "StandAlone" && hasLinkAddress(resource),
       isLeftPrimary: holder === undefined ? pools.promotions.isLeft(name) : !this.#isDiskOf(holder, name),
@@ -201,28 +203,12 @@ export class VolumeReconciler implements Service {
       return backend.release?.(location, storageHost);
     }
     // A repair may have replaced the disk since the last read.
-    this.#notesOf(name).hasReadError = await hasReadError(resource);
-    if (!this.#notesOf(name).hasReadError) return;
+    if (!(await this.#probe.read(resource))) return;
     if (action === "detach") return void (await drbdadm("detach", name));
     await unmap(resource);
-    this.#notesOf(name).hasReadError = false;
+    this.#probe.forget(name);
     const text = `the disk of ${name} has failed; replace it, create the volume group ${resource.pool.group} again, and run \`berth pool repair\``;
     eventLog.write({ level: "warning", code: "REPLICA", text });
-  }
-
-  async #probeDisks(resources: readonly VolumeResource[]): Promise<void> {
-    const probe = this.#probe;
-    if (performance.now() < probe.dueMs) return;
-    const mapped = resources.filter(({ name }) => !this.#deps.pools.replicas.isChanging(name)).filter(isMapped);
-    const next = mapped[probe.turn++ % mapped.length];
-    const chosen = mapped.filter((each) => probe.readsAll || each === next || this.#notesOf(each.name).hasReadError);
-    Object.assign(probe, { dueMs: performance.now() + probeMs, readsAll: false });
-    for (const resource of chosen) {
-      const [notes, hasFailed] = [this.#notesOf(resource.name), await hasReadError(resource)];
-      if (hasFailed && !notes.hasReadError && chosen.length < mapped.length)
-        Object.assign(probe, { dueMs: 0, readsAll: true });
-      notes.hasReadError = hasFailed;
-    }
   }
 
   /** DRBD limits each volume by itself, at the receiving end. So the volumes that this host receives share the rate. */
