@@ -387,6 +387,14 @@ groups:
           summary: "Policies differ (fleet {{ $labels.fleet }})"
           description: "Distribute the newest policy to all hosts: each host follows its own copy. `berth status` has the details."
           runbook: "docs/troubleshooting.md#policies_differ"
+      - alert: BerthFailoverLost
+        expr: "count by (job) (max by (job, uuid) (berth_guest_survives_host) == 0 and max by (job, uuid) (max_over_time(berth_guest_survives_host[7d])) == 1)"
+        for: 2h
+        labels: { severity: warning }
+        annotations:
+          summary: "Guests that would no longer survive their host ({{ $value }} in job {{ $labels.job }})"
+          description: "Run `berth plan --without HOST` for their hosts, which says what prevents each failover."
+          runbook: "docs/troubleshooting.md#no_failover"
       - alert: BerthAgentGone
         expr: 'up{job="berth"} == 0'
         for: 5m

@@ -14,7 +14,7 @@ export function alertName(code: string): string {
 
 export function alertRules(): string {
   const rules = Object.entries<FindingRule>(findingRules).flatMap(([code, rule]) => ruleOf(code as FindingCode, rule));
-  return `${head}groups:\n  - name: berth\n    rules:\n${[...rules, agentGone].map(ruleText).join("")}`;
+  return `${head}groups:\n  - name: berth\n    rules:\n${[...rules, failoverLost, agentGone].map(ruleText).join("")}`;
 }
 
 interface AlertRule {
@@ -62,6 +62,19 @@ function ruleOf(code: FindingCode, { level, title, whatToDo, alert }: FindingRul
     },
   ];
 }
+
+const survives = "berth_guest_survives_host";
+
+/** A guest that could never fail over is restricted to its host on purpose, or has a finding of its own. */
+const failoverLost: AlertRule = {
+  alert: "BerthFailoverLost",
+  expr: `count by (job) (max by (job, uuid) (${survives}) == 0 and max by (job, uuid) (max_over_time(${survives}[7d])) == 1)`,
+  for: "2h",
+  severity: "warning",
+  summary: "Guests that would no longer survive their host ({{ $value }} in job {{ $labels.job }})",
+  description: "Run `berth plan --without HOST` for their hosts, which says what prevents each failover.",
+  runbook: manualSection("NO_FAILOVER"),
+};
 
 const agentGone: AlertRule = {
   alert: "BerthAgentGone",

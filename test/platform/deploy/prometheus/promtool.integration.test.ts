@@ -26,6 +26,12 @@ describe("promtool", () => {
     expect(check(["test", "rules", file])).toBe("");
   });
 
+  it("fires for a guest that has lost its failover for two hours, whatever the cause, but not for one that never had any", () => {
+    const file = join(testDirectory(), "alerts.yaml");
+    writeFileSync(file, JSON.stringify(lostFailover));
+    expect(check(["test", "rules", file])).toBe("");
+  });
+
   it("accepts the dashboard's expressions", () => {
     const directory = testDirectory();
     const file = join(directory, "rules.yaml");
@@ -64,6 +70,37 @@ const outage = {
         { series: nowhere("h2:7948", "now"), values: "_x9 1x20" },
       ],
       alert_rule_test: [alert("5m", []), alert("15m", ["shop"])],
+    },
+  ],
+};
+
+const survives = (uuid: string, instance: string, cause: string, values: string) => ({
+  series: `berth_guest_survives_host{job="berth",instance="${instance}",uuid="${uuid}",cause="${cause}"}`,
+  values,
+});
+const oneLost = {
+  exp_labels: { severity: "warning", job: "berth" },
+  exp_annotations: {
+    summary: "Guests that would no longer survive their host (1 in job berth)",
+    description: "Run `berth plan --without HOST` for their hosts, which says what prevents each failover.",
+    runbook: "docs/troubleshooting.md#no_failover",
+  },
+};
+const lostFailover = {
+  rule_files: [rulesFile],
+  tests: [
+    {
+      interval: "1m",
+      input_series: [
+        survives("local", "h1", "hosts", "0x200"),
+        survives("moved", "h1", "", "1x10 stale"),
+        survives("moved", "h2", "hosts", "_x10 0x60 stale"),
+        survives("moved", "h2", "hold", "_x70 0x130"),
+      ],
+      alert_rule_test: [
+        { eval_time: "2h", alertname: "BerthFailoverLost", exp_alerts: [] },
+        { eval_time: "2h20m", alertname: "BerthFailoverLost", exp_alerts: [oneLost] },
+      ],
     },
   ],
 };
