@@ -1,20 +1,11 @@
-import { execFileSync } from "node:child_process";
-import { hash } from "node:crypto";
-import { mkdirSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { linuxGuestImage } from "./guest.ts";
-
-const script = join(import.meta.dirname, "agent-guest.sh");
+import { join } from "node:path";
+import { cachedBuild } from "../cached-build.ts";
 
 /** A suite that uses this directory, with the kernel and initramfs, must declare the need `agent-guest`. */
-export function agentGuestFiles(): string {
-  return join(dirname(linuxGuestImage()), `agent-guest-${hash("sha256", readFileSync(script)).slice(0, 12)}`);
-}
-
-export function buildAgentGuest(): void {
-  mkdirSync(dirname(agentGuestFiles()), { recursive: true });
-  execFileSync(script, [agentGuestFiles()], { stdio: ["ignore", "inherit", "inherit"] });
-}
+export const { path: agentGuestFiles, build: buildAgentGuest } = cachedBuild(
+  "agent-guest-*",
+  join(import.meta.dirname, "agent-guest.sh"),
+);
 
 /** @param directory a copy of {@link agentGuestFiles}, as the host sees it */
 export function agentGuestXml(name: string, directory: string): string {

@@ -1,24 +1,13 @@
 /** A real Linux guest that writes numbered records to ext4 (`init`), created by virt-install. */
-import { execFileSync } from "node:child_process";
-import { hash } from "node:crypto";
-import { mkdirSync, readFileSync } from "node:fs";
-import { homedir } from "node:os";
-import { dirname, join } from "node:path";
-
-const script = join(import.meta.dirname, "build.sh");
-const init = join(import.meta.dirname, "init");
+import { join } from "node:path";
+import { cachedBuild } from "../cached-build.ts";
 
 /** Boot only copies of this image. A suite that uses it must declare the need `linux-guest`. */
-export function linuxGuestImage(): string {
-  const version = hash("sha256", Buffer.concat([readFileSync(script), readFileSync(init)])).slice(0, 12);
-  return join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "berth", `linux-guest-${version}.qcow2`);
-}
-
-export function buildLinuxGuestImage(): void {
-  const image = linuxGuestImage();
-  mkdirSync(dirname(image), { recursive: true });
-  execFileSync(script, [image], { stdio: ["ignore", "inherit", "inherit"] });
-}
+export const { path: linuxGuestImage, build: buildLinuxGuestImage } = cachedBuild(
+  "linux-guest-*.qcow2",
+  join(import.meta.dirname, "build.sh"),
+  join(import.meta.dirname, "init"),
+);
 
 export interface LinuxGuest {
   readonly name: string;
