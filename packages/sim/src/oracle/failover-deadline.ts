@@ -11,7 +11,7 @@ import {
   isPausedManually,
   responsiveVoters,
 } from "./liveness.ts";
-import { incarnationOf } from "./stored-identity.ts";
+import { hasGrantedToAnother, incarnationOf } from "./stored-identity.ts";
 
 /**
  * Returns the guests that have not failed over in time while the final failure persists.
@@ -53,7 +53,10 @@ export function failoverDeadlineMs(fleet: Fleet): number {
   const { claims } = fleet.oracle;
   const config = claims.latestConfig();
   const leaseMs = config === undefined ? 0 : grantMs(config.profile);
-  const isFenced = fleet.members().some((machine) => incarnationOf(machine) <= claims.fencedAnywhere(machine.identity));
+  const isRefused = (machine: Machine) =>
+    incarnationOf(machine) <= claims.fencedAnywhere(machine.identity) ||
+    responsiveVoters(fleet).some((voter) => hasGrantedToAnother(voter, machine));
+  const isFenced = fleet.members().some(isRefused);
   const isCloned = fleet.spec.faults.some(({ kind }) => kind === "clone");
   const minorityFenceMs = isFenced || isCloned ? leaseMs + (config?.profile.fenceMs ?? 0) : 0;
   return leaseMs + minorityFenceMs * (isCloned ? 2 : 1) + 10_000 + answersMax * slowAnswerMs(fleet);

@@ -29,6 +29,12 @@ export function refusedIncarnation(voter: Machine, host: HostId): number {
   return record?.kind === "voter-host" ? fencedBy(record.value) : 0;
 }
 
+/** A host that has lost its disk counts its incarnations anew, and a voter may have granted that number before. */
+export function hasGrantedToAnother(voter: Machine, machine: Machine): boolean {
+  const [known, own] = [knownHost(voter, machine.identity), identityOf(machine)];
+  return known !== undefined && known.inc === own?.inc && known.nonce !== own.nonce;
+}
+
 export function isReleasing(machine: Machine, guest: string): boolean {
   return machine.disk.eventual(recordKey({ kind: "released", guest, value: null })) !== undefined;
 }

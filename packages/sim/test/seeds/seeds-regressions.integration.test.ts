@@ -172,3 +172,7 @@ test.each([
 test("a guest that was handed to a host without enough memory does not keep a smaller one from starting there", () => {
   expectNoViolation(754855915, { mixed: true, resets: true });
 });
+
+test("the oracle allows a new incarnation to a wiped host that one voter takes for another machine", () => {
+  expectNoViolation(692786095, { mixed: true, offlineChanges: true, names: true, site: true });
+});
