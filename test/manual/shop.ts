@@ -28,6 +28,12 @@ const simulateWatchdog = `set -e; mkfifo /run/simulated-watchdog
   printf '%s\\n' '#!/bin/sh' 'echo "watchdog: /run/simulated-watchdog" > /etc/berth/conf.d/watchdog.yaml' \\
     'echo The watchdog device is simulated.' > /usr/lib/berth/current/deploy/watchdog.sh`;
 
+/** Also shortens the shutdown of guests, because the tests' image halts and so ignores the request. */
+export function simulateWatchdogs(machines: MachineRoom): void {
+  for (const host of hosts)
+    machines.host(host).must(`${simulateWatchdog}; echo 'shutdown_timeout: 1' > /etc/berth/conf.d/test.yaml`);
+}
+
 const onlyOomFinding =
   /1 finding needs attention\n\n.*\n {2}h1, h2: the dead-man may be chosen by the out-of-memory killer\n {2}> .*\n.*\n/;
 
@@ -42,9 +48,7 @@ export function tutorialStage(machines: MachineRoom): Stage {
   return {
     run: (host, command) => excused(machines.run(host, command)),
     meanwhile: {
-      // The image halts, so it ignores a request to shut down.
-      "the hosts get simulated watchdog devices": () =>
-        onHosts(`${simulateWatchdog}; echo 'shutdown_timeout: 1' > /etc/berth/conf.d/test.yaml`),
+      "the hosts get simulated watchdog devices": () => simulateWatchdogs(machines),
       "the hosts mount the shares": () => {
         for (const host of hosts) machines.mountAsNas(host);
         onHosts("mkdir -p /share/backup /srv/backup; mount --bind /share/backup /srv/backup");

@@ -1,6 +1,7 @@
 /** Follows docs/pools.md for Ceph, with the package and its units. The other pools' tests follow their own sections. */
 import { shellWord } from "@berth/model";
 import { afterAll, expect, it, vi } from "vitest";
+import { simulateWatchdogs } from "../../manual/shop.ts";
 import { MachineRoom } from "../../support/transcript/machine-room.ts";
 import { Replay } from "../../support/transcript/replay.ts";
 import { startCeph } from "../ceph-cluster.ts";
@@ -20,13 +21,12 @@ afterAll(() => machines.close());
 it.each(["drbd", "dir", "rbd"] as const)("the first guest on %s takes at most 16 steps, and the second one", (type) => {
   const { prepare, fleet, add, guests } = documented(type);
   expect([add.length, guests.length]).toEqual([1, 2]);
-  expect(prepare.length + fleet.length + 2).toBeLessThanOrEqual(16);
+  const changes = fleet.filter(({ command }) => !/^berth (doctor|fleet members)/.test(command));
+  expect(prepare.length + changes.length + 2).toBeLessThanOrEqual(16);
 });
 
 it("the documented steps give two guests that can fail over", async () => {
   await machines.open(["h1", "h2", "nas"]);
-  // The test's guests ignore a request to shut down.
-  on("h1", "mkdir -p /etc/berth/conf.d; echo 'shutdown_timeout: 1' > /etc/berth/conf.d/test.yaml");
   const { share } = machines.host("nas");
   for (const host of ["h1", "h2", "nas"]) on(host, `mkdir -p ${share}; mount --bind /share ${share}; ${createImage}`);
   const run = async (...words: string[]) => ({ stdout: on("nas", words.map(shellWord).join(" ")) });
@@ -35,7 +35,11 @@ it("the documented steps give two guests that can fail over", async () => {
   await ceph.run(`ceph auth del client.libvirt; ceph osd pool create vms 1; ${preparation("rbd", "nas")}`);
   const { fleet, add, guests } = documented("rbd");
   const small = guests.map((step) => ({ ...step, command: `${step.command} ${smallGuest}` }));
-  await new Replay("docs/pools.md", machines).play([...fleet, ...add, ...small]);
+  const installations = fleet.filter(({ command }) => command.startsWith("dpkg "));
+  await new Replay("docs/tutorial.md", machines).play(installations);
+  simulateWatchdogs(machines);
+  await new Replay("docs/tutorial.md", machines).play(fleet.slice(installations.length));
+  await new Replay("docs/pools.md", machines).play([...add, ...small]);
   const protectedGuest = { state: "running", failover: { ready: [expect.any(String)] } };
   await expect
     .poll(() => JSON.parse(on("h1", "berth get guests -o json 2>/dev/null")).items, {
@@ -55,7 +59,7 @@ it("an imported guest moves into the pool, reverts to a snapshot, and is restore
   on("h1", "head -c 1M /dev/urandom | tee data > /srv/guests/old.img");
   machines.startGuest("h1", "old");
   await soon("h1", "berth import old --host h1 --push");
-  await soon("h1", "berth set old --pool main");
+  on("h1", "berth set old --pool main");
   on(
     "h1",
     "berth snapshot create old one && mkdir backup && /usr/lib/berth/current/deploy/examples/backup/backup-guests backup",

@@ -1,8 +1,10 @@
-/** The commands of docs/pools.md. */
+/** The commands of docs/pools.md, and those of the tutorial that come before them. */
 import { readFileSync } from "node:fs";
 import { readTranscript } from "../../support/transcript/transcript.ts";
 
-const sections = readTranscript(readFileSync(new URL("../../../docs/pools.md", import.meta.url), "utf8"));
+const sections = ["tutorial", "pools"].flatMap((page) =>
+  readTranscript(readFileSync(new URL(`../../../docs/${page}.md`, import.meta.url), "utf8")),
+);
 const titles = { drbd: "Local disks", dir: "A NAS", rbd: "Ceph" };
 
 export type PoolType = keyof typeof titles;
@@ -13,7 +15,7 @@ const stepsOf = (title: string) =>
 export function documented(type: PoolType) {
   return {
     prepare: stepsOf(titles[type]),
-    fleet: stepsOf("Create the fleet"),
+    fleet: [...stepsOf("Install"), ...stepsOf("Create the fleet")],
     add: stepsOf("Add the pool").filter(({ command }) => command.includes(` ${type}:`)),
     guests: stepsOf("Create guests"),
   };

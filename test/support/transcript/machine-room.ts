@@ -81,8 +81,8 @@ export class MachineRoom {
   }
 
   /** `--norc` is needed because bash reads `.bashrc` when its input is a socket. */
-  run(name: string, command: string): Said {
-    return this.host(name).run(`cd; USER=root exec bash --norc -c '${command.replaceAll("'", "'\\''")}'`);
+  run(name: string, command: string, timeoutMs?: number): Said {
+    return this.host(name).run(`cd; USER=root exec bash --norc -c '${command.replaceAll("'", "'\\''")}'`, timeoutMs);
   }
 
   /** Defines and starts a guest with virsh, with its disk on the shared storage, as if it predated Berth. */

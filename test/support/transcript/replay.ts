@@ -12,6 +12,8 @@ export interface Stage {
   readonly meanwhile?: Readonly<Record<string, () => unknown>>;
   /** Timeout for commands marked `# soon`. @default 90 s, to allow for a busy machine */
   readonly soonMs?: number;
+  /** Timeout for all commands of a section. @default 10 minutes */
+  readonly sectionMs?: number;
 }
 
 export class Replay {
@@ -64,7 +66,7 @@ export function replayPage(page: string, stage: Stage, problem?: string): void {
   let skipReason = problem;
   describe(page, () => {
     for (const { title, steps } of readTranscript(readFileSync(new URL(`../../../${page}`, import.meta.url), "utf8"))) {
-      it(`"${title}" works as documented`, { timeout: 600_000 }, async (context) => {
+      it(`"${title}" works as documented`, { timeout: stage.sectionMs ?? 600_000 }, async (context) => {
         if (skipReason !== undefined) context.skip(skipReason);
         skipReason = `"${title}" has failed`;
         await replay.play(steps);
