@@ -5,11 +5,13 @@ import { canBePromised, type Existing, importedPolicy } from "@berth/agent/conve
 import { asRefusal, keptRecordWarnings, RemoteGuest } from "@berth/agent/jobs/commands/remote-guest";
 import { editNewest, type PolicyChange } from "@berth/agent/jobs/policy-edits/edit-newest";
 import { refusePromised } from "@berth/agent/jobs/policy-edits/guest-conflicts";
+import type { GuestItem } from "@berth/agent/status/items/status-items";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
 import type { Session } from "../core/session.ts";
 import { catchUp, findSigner, firstEditNote, type SignOptions, sign } from "../policy/sign.ts";
+import { type Progress, waitUntil } from "../waiting/wait.ts";
 import { asOwnError, fleetAccess } from "./fleet-access.ts";
 import { requireHostClass } from "./guest-options.ts";
 import { pinAdvice } from "./pin-advice.ts";
@@ -19,6 +21,9 @@ interface Options extends SignOptions {
   readonly host?: string;
   readonly placementOnly?: true;
 }
+
+/** A guest is never claimed on a host that is outside its class. */
+const claimSeconds = 20;
 
 const isNetwork = ({ type }: Existing) => type.endsWith("_net");
 
@@ -77,7 +82,24 @@ export async function pushImport(typed: readonly string[], options: Options, ses
   if (options.host === undefined)
     session.note("That is one host, so there is no failover. `--host any` allows every host.");
   await sign({ act: "policy push", options: { ...options, wait: true } }, push, session);
-  if (options.dryRun !== true && isFirstEdit) session.note(firstEditNote);
+  if (options.dryRun === true) return;
+  if (isFirstEdit) session.note(firstEditNote);
+  // The import has succeeded whatever happens to this wait, so it decides no exit code.
+  await connect(options, session)
+    .then((client) => awaitClaims(names, client, session))
+    .catch(() => {});
+}
+
+/** A host refuses to work on a running guest until it has claimed it, so the next command of a script would fail. */
+async function awaitClaims(names: readonly string[], client: AgentClient, session: Session): Promise<void> {
+  const poll = async (): Promise<Progress> => {
+    const { items, asSeenBy } = await client.list("guests");
+    const isClaimed = ({ host, owner, here }: GuestItem) =>
+      owner === host && (host !== asSeenBy || here?.phase === "running");
+    const done = items.every((copy) => !names.includes(copy.name) || copy.state !== "running" || isClaimed(copy));
+    return done ? { done } : { done, left: "the guests are not claimed", note: null };
+  };
+  await waitUntil({ poll, what: "the import", timeoutSeconds: claimSeconds, periodMs: 250, mayTimeOut: true }, session);
 }
 
 async function unpromisedHere(client: AgentClient): Promise<readonly string[]> {
