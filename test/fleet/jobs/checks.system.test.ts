@@ -108,3 +108,17 @@ test("a detach that the guest has ignored can be repeated, or taken back", async
   await site.berth(`attach first --disk ${nasPath}/first-vdb.qcow2`, site.signer);
   await expect.poll(isPending, soon).toBe(false);
 });
+
+test("a stop warns of a clone in progress, which then is complete or leaves nothing", {
+  timeout: timeoutMs,
+}, async () => {
+  const trace = site.gate.trace("g1", { index: 0, step: "clone", moment: "during", count: 1 });
+  const cloned = site.client(site.signer).run("clone g1 cut --down");
+  await expect.poll(() => trace.isHeld, soon).toBe(true);
+  expect(await site.berth("stop g1 --yes")).toContain("warning: `berth clone g1 cut` is undone if");
+  trace.runTo(undefined);
+  await cloned;
+  const state = async () => (await site.jobs()).at(-1)?.state;
+  await expect.poll(state, soon).toMatch(/^(un)?done$/);
+  expect(site.files().some((name) => name.includes("cut"))).toBe((await state()) === "done");
+});

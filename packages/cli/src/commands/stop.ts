@@ -40,7 +40,7 @@ async function stop(guest: string, options: Options, session: Session): Promise<
   for (const { command } of jobs.filter(
     (job) => job.guest === guest && job.state === "running" && job.step === "clone",
   ))
-    session.note(`warning: this ends \`berth ${command}\`, which is then undone.`, "yellow");
+    session.note(`warning: \`berth ${command}\` is undone if its copy is incomplete when the guest stops.`, "yellow");
   if (options.dryRun === true) return session.note(sentence);
   await confirmAction([sentence], options, session);
   const sinceMs = Date.now();
