@@ -4,7 +4,19 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { MachineRoom } from "../../support/transcript/machine-room.ts";
 import { Gate } from "../jobs/gate.ts";
-import { address, browser, click, fill, gainAdministrativeAccess, logIn, password, proceed, textOf } from "./page.ts";
+import {
+  address,
+  browser,
+  click,
+  fill,
+  find,
+  gainAdministrativeAccess,
+  logIn,
+  password,
+  proceed,
+  soon,
+  textOf,
+} from "./page.ts";
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 600_000 });
 
@@ -65,6 +77,22 @@ it("a job outlasts a reload", async () => {
   job.runTo(undefined);
   await textOf("#jobs tbody tr").toMatch(/berth clone web1 web2done/);
   await succeeds("virsh domstate web2 | grep running");
+});
+
+it("suggests the host's bridges, and detaches an interface", async () => {
+  run("ip link add br7 up type bridge");
+  await click("#guests tbody a", "web2");
+  await click("#guest [name=Attach]");
+  await soon(`[...${find(':modal [name="--bridge"]')}?.list.options ?? []].map(({ value }) => value)`).toContain("br7");
+  await click(":modal [name=Close]");
+  await fill("Attach", { device: "--bridge", "--bridge": "br7" });
+  await proceed(/br7/);
+  const interfaces = () => run("virsh domiflist web2 --inactive");
+  await expect.poll(interfaces, waitOptions).toContain("br7");
+  const [, mac = ""] = /br7.* ((?:\w\w:){5}\w\w)/.exec(interfaces()) ?? [];
+  await fill("Detach", { device: "--mac", "--mac": mac });
+  await proceed(new RegExp(mac));
+  await expect.poll(interfaces, waitOptions).not.toContain("br7");
 });
 
 it("backs a guest up, and restores it", async () => {
