@@ -142,7 +142,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   tutorial: {
     sources: [...inPackages("cli"), ...inAgent("status"), "docs/"],
-    suites: ["transcript", "manual", "tutorial"],
+    suites: ["transcript", "manual", "tutorial", "vmware"],
     gate: ["test/manual/tutorial.system.test.ts"],
   },
   demonstration: {

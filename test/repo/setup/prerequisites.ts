@@ -2,6 +2,7 @@
 import "./temporary-directory.ts";
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
+import { buildOva, ovaFiles } from "../../manual/vmware/ova.ts";
 import { findPromtool, unpackPromtool } from "../../platform/deploy/prometheus/promtool.ts";
 import { buildWatchdogImage, watchdogImage } from "../../platform/watchdog/image.ts";
 import { labPackages, unpackLabPackages } from "../../storage/lab/packages.ts";
@@ -196,6 +197,17 @@ const table = {
     obstacle: () => namespaceProblem() ?? motoProblem(),
     packages: { iproute2: "/usr/sbin/ip", tini: "/usr/bin/tini" },
     download: { path: motoServer, fetch: installMoto },
+  },
+  ova: {
+    packages: {
+      mmdebstrap: "/usr/bin/mmdebstrap",
+      fdisk: "/usr/sbin/sfdisk",
+      e2fsprogs: "/usr/sbin/mkfs.ext4",
+      "virt-v2v": "/usr/bin/virt-v2v",
+      nbdkit: "/usr/bin/nbdkit",
+      "libnbd-bin": "/usr/bin/nbdcopy",
+    },
+    download: { path: ovaFiles, fetch: buildOva },
   },
   "storage-lab": {
     packages: {

@@ -244,6 +244,11 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["test/platform/vm/*.test.ts"],
     needs: ["libvirt", "vm-image"],
   },
+  vmware: {
+    description: "a Debian guest from an OVA, through virt-v2v and an import into a pool, until it fails over",
+    files: ["test/manual/vmware/*.test.ts"],
+    needs: ["libvirt", "systemd-host", "fuse", "ova"],
+  },
   vsphere: {
     description: "the vSphere driver against VMware's simulator",
     files: ["**/vsphere-*.integration.test.ts"],
