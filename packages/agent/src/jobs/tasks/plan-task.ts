@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import type { GuestId } from "@berth/claims";
 import { guestWord } from "@berth/model";
 import { promiseOf } from "../../core/tasks.ts";
@@ -47,6 +48,9 @@ const snapshotPlanners = {
 /** How soon the copy of a guest that is off ends once the guest is to start. Its lock would keep the guest off. */
 const watchMs = 100;
 
+/** How long a task waits for the claim of a guest that runs here. */
+const claimMs = 10_000;
+
 /** Plans a task on the host that owns the guest, or is its home. The plan can be run until `use` settles. */
 export async function withPlannedTask<Result>(
   deps: TaskDependencies,
@@ -86,7 +90,17 @@ export async function withPlannedTask<Result>(
   return await watched(await diskPlanners[task.kind]({ deps, guest, jobId, running, next, disks }, task as never));
 }
 
+/** A script's next command can arrive between the push that promises a running guest and the guest's adoption. */
+async function awaitClaim({ ownership, home }: TaskDependencies, guest: GuestId): Promise<void> {
+  const isBeingClaimed = () => {
+    const { phase = "idle", claim } = ownership.guest(guest) ?? {};
+    return ["idle", "claiming", "adopting"].includes(phase) && (claim?.owner ?? home.self) === home.self;
+  };
+  for (let waitedMs = 0; waitedMs < claimMs && isBeingClaimed(); waitedMs += watchMs) await delay(watchMs);
+}
+
 async function requireSettled(deps: TaskDependencies, guest: GuestId, isActive: boolean): Promise<void> {
+  if (isActive) await awaitClaim(deps, guest);
   const job = (await deps.hypervisors.of(guest)).histories?.jobs(guest)?.name;
   if (job !== undefined && !deps.exports.yields(guest))
     throw refusal(`${job} of ${guest} is running; try again when it has ended`);
