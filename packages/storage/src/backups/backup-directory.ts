@@ -207,7 +207,7 @@ export class BackupDirectory {
           : error.exit === "timeout"
             ? "does not respond"
             : `cannot be used: ${error.output.trim().slice(-300) || error.summary}`;
-      throw new AgentError("OPERATION_FAILED", `${this.path} ${problem}`, { cause: error });
+      throw new AgentError("OPERATION_FAILED", `${this.path} ${problem}`);
     }
   }
 }
