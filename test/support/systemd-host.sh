@@ -50,11 +50,13 @@ if [ ! -e /.installed ]; then
   echo "max_core = 0" > /etc/libvirt/qemu.conf
 fi
 # A test creates this file if the host must see each of its boots as a new boot of the kernel.
-  if [ -e /.own-boot-id ]; then
-    cat /proc/sys/kernel/random/uuid > /run/boot-id
-    mount --bind /run/boot-id /proc/sys/kernel/random/boot_id
-  fi
-  ip link set lo up
+if [ -e /.own-boot-id ]; then
+  cat /proc/sys/kernel/random/uuid > /run/boot-id
+  mount --bind /run/boot-id /proc/sys/kernel/random/boot_id
+fi
+ip link set lo up
+# systemd does this on a real machine, so that a sandboxed service sees what is mounted after its start.
+mount --make-shared /
 exec env -i container=berth-test PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd --log-target=null --show-status=no
 '
 exec unshare --pid --uts --ipc --net --cgroup --mount --fork --kill-child bash -ec "$inside" sh "$folder/root" "$name" "$share"
