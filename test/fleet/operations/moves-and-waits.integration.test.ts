@@ -61,7 +61,7 @@ async function withRestart(host: string, line: string, sign: RegExp) {
 }
 
 test("a job is followed through a restart of the agent", async () => {
-  const { exitCode, stderr } = await withRestart("h1", "delete cache --yes", /waiting for .* policy/);
+  const { exitCode, stderr } = await withRestart("h1", "delete cache --yes", /is signed/);
   expect(stderr).toContain("Waiting: no agent answers");
   expect(exitCode, stderr).toBe(0);
 }, 300_000);
