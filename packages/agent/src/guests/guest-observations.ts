@@ -27,7 +27,8 @@ export function guestObservations(
     if (state === "off" && !autostart && cause === undefined) continue;
     const why =
       domain.state === "unknown" ? { unknownReason: whyUnknown(domain) } : cause === undefined ? {} : { cause };
-    guests.push({ guest, uuid, state, autostart, ...why, ...(state === "off" ? {} : runOf(domain)) });
+    const ending = domain.state === "shutting-down" && { isShuttingDown: true as const };
+    guests.push({ guest, uuid, state, autostart, ...why, ...ending, ...(state === "off" ? {} : runOf(domain)) });
   }
   return guests;
 }

@@ -26,7 +26,9 @@ test("a guest that is shutting down or in an unknown state counts as running", (
   const [observation] = guestObservations([unknown], () => ({ startedAtMs: 1 }));
   expect(observation).toMatchObject({ state: "running", unknownReason: "no answer" });
   expect(observation).not.toHaveProperty("cause");
-  expect(seen({ state: "shutting-down", run: 7 })).toEqual(["running"]);
+  expect(guestObservations([domain({ state: "shutting-down", run: 7 })], () => ({ startedAtMs: 1 }))).toMatchObject([
+    { state: "running", isShuttingDown: true },
+  ]);
 });
 
 test("reports why a guest is paused or off, and lists a stopped guest only if it has such a cause", () => {

@@ -208,6 +208,8 @@ export interface GuestObservation {
   readonly state: "running" | "paused" | "off";
   /** Why the hypervisor cannot determine the state. `state` is then `running`, so that fencing assumes the worst. */
   readonly unknownReason?: string;
+  /** The hypervisor is ending the guest. `state` is then `running`, because the guest may still execute. */
+  readonly isShuttingDown?: true;
   readonly process?: ProcessIdentity;
   /** On the host's wall clock. Advertised for the survivor order, and never compared with a local clock. */
   readonly startedAtMs?: number;

@@ -21,12 +21,27 @@ export function applyObservations(context: ControllerContext, observed: readonly
     const { guest, state, autostart } = observation;
     if (state === "off" && autostart !== true && !context.all.has(guest)) continue;
     seen.add(guest);
-    applyObservation(context, stateOf(context, guest), observation, now);
+    const g = stateOf(context, guest);
+    applyObservation(
+      context,
+      g,
+      isEndingPaused(g, observation) ? { ...observation, state: "paused" } : observation,
+      now,
+    );
   }
   for (const g of context.all.values())
     if (!seen.has(g.guest) && (g.observed !== undefined || g.awaitsObservation || g.resumeInFlight))
       applyObservation(context, g, undefined, now);
   context.here.observedOnce = true;
+}
+
+/**
+ * libvirt reports a domain as shutting down while it destroys it. A paused copy does not execute meanwhile, and must not
+ * be advertised as a second running one.
+ */
+function isEndingPaused({ observed, forced }: GuestState, { isShuttingDown, process }: GuestObservation): boolean {
+  const isSamePaused = observed?.state === "paused" && observed.process?.pid === process?.pid;
+  return isShuttingDown === true && isSamePaused && forced?.kind === "destroy";
 }
 
 function applyObservation(

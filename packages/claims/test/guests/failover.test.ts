@@ -328,6 +328,27 @@ test("the last advert of a host that lost power raises no duplicate alarm once i
   expect(alarms).toEqual([]);
 });
 
+test.each([
+  ["paused", []],
+  ["running", ["g (uuid-g) runs on"]],
+] as const)("a stale copy that shuts down is a duplicate only if it executed before: it was %s", (state, expected) => {
+  const { fleet, owner } = settled();
+  const { domains, hanging } = fleet.machine(owner);
+  fleet.drop = (from, to) => from === owner || to === owner;
+  fleet.advanceUntil(() => fleet.running("g").some((host) => host !== owner), 10_000);
+  hanging.add("destroy").add("suspend");
+  fleet.drop = () => false;
+  fleet.advanceUntil(() => fleet.lastAction(owner)?.kind === "destroy", 10_000);
+  const copy = domains.get("g");
+  for (const change of [{ state }, { state: "running", isShuttingDown: true }] as const) {
+    if (copy !== undefined) domains.set("g", { ...copy, ...change });
+    fleet.observe(owner);
+  }
+  fleet.advance(3_000);
+  const alarms = fleet.machine(owner).notes.filter(({ code }) => code === "DUPLICATE_GUEST");
+  expect(alarms.map(({ text }) => text.replace(/ h\d, h\d$/, ""))).toEqual(expected);
+});
+
 test("a host advertises its load as soon as it has claimed its guests", () => {
   const fleet = new SmallFleet({ hosts: five, guests: names(10).map((g) => promised(g)) });
   fleet.advanceUntil(() => names(10).every((g) => fleet.running(g).length === 1), 6_000);

@@ -25,6 +25,7 @@ export class DuplicateWatch {
     }
     if (this.#reported.get(uuid) === hosts) return;
     this.#reported.set(uuid, hosts);
-    this.#context.outbox.log({ level: "alarm", code: "DUPLICATE_GUEST", guest, text: `${uuid} runs on ${hosts}` });
+    const text = `${guest} (${uuid}) runs on ${hosts}`;
+    this.#context.outbox.log({ level: "alarm", code: "DUPLICATE_GUEST", guest, text });
   }
 }
