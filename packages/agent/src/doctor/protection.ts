@@ -28,7 +28,7 @@ export function protectionOf(
     if (mode === "gossip") return "mode=gossip, so it can run on both sides of a partition";
     return onIsolated.kind === "run"
       ? "on_isolated=run, so it keeps running when its host is partitioned"
-      : `protected against split brain by ${meansOf(guest).join(", ")}`;
+      : `protected against split brain by ${listed(meansOf(guest))}`;
   });
   return [...alike].flatMap(([how, group]) => ok(`${namesOf(group)}: ${isMember ? "" : "in a fleet "}${how}`));
 }

@@ -108,7 +108,7 @@ test("lists each guest with its split-brain protection", async () => {
   ]);
   const of = await findings({ "/promises.cf": policy }, { isMember: true, watchdog: "/dev/watchdog" });
   expect(of("protection")).toEqual([
-    "ok: db1: protected against split brain by a quorum lease, the dead-man, the watchdog device",
+    "ok: db1: protected against split brain by a quorum lease, the dead-man and the watchdog device",
     "ok: dns1: mode=gossip, so it can run on both sides of a partition",
   ]);
 });

@@ -16,7 +16,11 @@ export function setUpWatchdog(stateDir: string, session: Session): void {
   const { status, stdout, stderr, error } = spawnSync("/usr/lib/berth/current/deploy/watchdog.sh", ["install"], {
     encoding: "utf8",
   });
-  if (status !== 0) throw new CliError("REFUSED", `no watchdog device was set up: ${error?.message ?? stderr.trim()}`);
+  if (status !== 0)
+    throw new CliError("REFUSED", `no watchdog device was set up: ${error?.message ?? stderr.trim()}`, {
+      remedy:
+        "The host is not in a fleet yet. Fix that, or repeat the command without --watchdog and set up a device later: docs/installation.md#watchdog-device",
+    });
   session.note(stdout.trim());
 }
 

@@ -35,7 +35,7 @@ export function addSignOptions(command: Command): Command {
 }
 
 export const firstEditNote =
-  "Your own files lack this change. Before your next push, fetch the policy: `berth policy pull DIR`.";
+  "If you keep policy files, they lack this change. Before your next push, fetch the policy: `berth policy pull DIR`.";
 
 export interface Invocation {
   readonly act: "policy push" | "policy rollback" | "policy edit";

@@ -22,7 +22,7 @@ export function statusScreen({ status, findings }: StatusWithFindings, paint: Pa
     `${headline(status, urgent?.length ?? 0, paint)}\n`,
     ...[...(urgent ?? []), ...(quiet ?? [])].map((finding) => section(finding, paint)),
     `\n${facts(status)
-      .map(([name, text]) => `${name.padEnd(11)}${printable(text)}\n`)
+      .map(([name, text]) => `${name.padEnd(10)} ${printable(text)}\n`)
       .join("")}`,
     `\n${renderTable(fleetHostView.columns, status.hosts, wide)}`,
   ].join("");

@@ -138,7 +138,7 @@ async function replacing({ guest, if_lost: ifLost }: Request, parts: Parts, back
     sentences: ifLost
       ? []
       : [
-          `warning: ${guest} is then shut down, and continues without what it has written since, and without its snapshots. Its old disks are kept.`,
+          `warning: ${guest} is then shut down, by force if it takes too long. It continues without what it has written since, and without its snapshots.`,
         ],
     steps: [...first, use, ...(start ?? []), { kind: "policy", edit } as const],
   };

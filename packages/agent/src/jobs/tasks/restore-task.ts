@@ -83,6 +83,7 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
     guest,
     mode,
     id,
+    ifLost,
     backup,
     images,
     present,

@@ -22,7 +22,7 @@ import {
 import type { Backup } from "@berth/records/backups/catalog";
 import { refusal, type TaskOf } from "./task-context.ts";
 
-export interface Restoration extends Pick<TaskOf<"restore">, "mode" | "id"> {
+export interface Restoration extends Pick<TaskOf<"restore">, "mode" | "id" | "ifLost"> {
   readonly guest: string;
   readonly backup: Backup;
   /** The definition in the backup, and the guest's present one if it is replaced. */
@@ -60,6 +60,8 @@ export function restoredDefinition(restoration: Restoration) {
     const sources = new Set([now && describeSource(now), before && describeSource(before), copied]);
     return [...sources].flatMap((source) => (source === undefined ? [] : { target, source }));
   });
+  for (const [target, disk] of present === undefined || restoration.ifLost ? [] : disksByTarget(present))
+    if (images.has(target)) sentences.push(`The old disk ${describeSource(disk)} is kept until you delete it.`);
   const earlier = leftDisks(base).map(({ target, source }) => ({ target, source }));
   const left = [...new Map([...earlier, ...replaced].map((disk) => [disk.source, disk])).values()];
   if (mode === "replace" || mode === "add") return { definition: withName(restored, guest), sentences, left };

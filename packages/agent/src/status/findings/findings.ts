@@ -368,7 +368,8 @@ export const findingRules = {
   POLICY_FINDINGS: {
     level: "today",
     title: "Policy warnings or errors",
-    whatToDo: "Run `berth check FILE` to see them with their line numbers. A policy with errors is not applied.",
+    whatToDo:
+      "`berth doctor` names the file, and `berth check FILE` shows them with their line numbers. A policy with errors is not applied.",
     find: policy.policyFindings,
   },
   FAILOVER_UNCHECKED: {
