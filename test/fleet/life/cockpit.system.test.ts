@@ -86,7 +86,7 @@ it("shows an administrator the facts before the checks", async () => {
   await click("#guests tbody a", "web1");
   await textOf("#guest").toMatch(/Migrate.*Uptime.*256MiB.*web1.qcow2, 20GiB.*on network lab.*Recent events.*Checks/s);
   await textOf("#hosts").toMatch(/CPUs?.* free/);
-  await textOf("#guest .actions").toBe("StopRebootMigrateConsoleDisplaySnapshots");
+  await textOf("#guest .actions").toBe("StopRebootResetMigrateConsoleDisplaySnapshots");
 });
 
 it("keeps both consoles open across a migration", async () => {
