@@ -39,9 +39,9 @@ export function applyObservations(context: ControllerContext, observed: readonly
  * libvirt reports a domain as shutting down while it destroys it. A paused copy does not execute meanwhile, and must not
  * be advertised as a second running one.
  */
-function isEndingPaused({ observed, forced }: GuestState, { isShuttingDown, process }: GuestObservation): boolean {
-  const isSamePaused = observed?.state === "paused" && observed.process?.pid === process?.pid;
-  return isShuttingDown === true && isSamePaused && forced?.kind === "destroy";
+function isEndingPaused({ observed, forced }: GuestState, seen: GuestObservation): boolean {
+  const isSamePaused = observed?.state === "paused" && observed.process?.pid === seen.process?.pid;
+  return seen.isShuttingDown === true && isSamePaused && forced?.kind === "destroy";
 }
 
 function applyObservation(
