@@ -44,6 +44,7 @@ it("fails over with its UEFI variables, its TPM and the address in its seed", as
 });
 
 it("is named by a shutdown of the fleet that has to power it off", () => {
-  site.on(second, "virsh suspend db1");
+  // The firmware ignores the power button, whereas the booted system can be off within a second.
+  site.on(second, "virsh reset db1");
   expect(site.berth("fleet shutdown --within 1s")).toMatch(/by force.*: db1\./);
 });
