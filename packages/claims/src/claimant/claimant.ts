@@ -287,7 +287,7 @@ export class Claimant implements Claiming {
     const meanMs = Math.max(rivalMs, failures === 0 ? 0 : Math.min(2_000, 50 * 2 ** failures));
     if (meanMs > 0) attempt.jitter ??= 0.5 + this.deps.random.next();
     const pauseMs = meanMs * (attempt.jitter ?? 1);
-    const found = failed.isRefused && failed.value?.owner !== this.deps.self ? failed.value : undefined;
+    const found = failed.isRefused && failed.intent.kind === "refresh" ? failed.value : undefined;
     this.finish(attempt, failed, { kind: "failed", retryAtMs: now.bootMs + pauseMs, reason, ...(found && { found }) });
   }
 

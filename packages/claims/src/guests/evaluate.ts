@@ -89,7 +89,8 @@ function setUnpromised(g: GuestState, text: string): void {
 /** Checked once, when both policy and observation are known. */
 function adoptIfNew(context: ControllerContext, g: GuestState, now: Now): void {
   if (!context.here.observedOnce || !takeIsNew(g)) return;
-  const ours = g.claim.is === "owned" || g.claim.is === "released" || g.earlierFeedEntry !== undefined;
+  // A release begins only once the process is gone, so a copy that runs meanwhile is another one, such as a restore.
+  const ours = g.claim.is === "owned" || g.earlierFeedEntry !== undefined;
   if (!ours && g.observed?.state === "running") beginAdoption(context, g, false, now);
 }
 
