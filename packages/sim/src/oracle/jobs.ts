@@ -112,7 +112,7 @@ export class JobOracle implements JobObserver {
 
   /** Returns the jobs that have not ended, although the hosts that they need are there. */
   livenessViolation(): string[] {
-    const { machines, oracle } = this.#fleet;
+    const { machines, oracle, spec, desiredGuests } = this.#fleet;
     const works = (machine: Machine | undefined) => machine?.isResponsive === true && !machine.isPolicyBroken;
     const hosts = machines.filter((machine) => works(machine) && machine.name === machine.identity);
     const isLost = (host: string | null | undefined) =>
@@ -122,8 +122,9 @@ export class JobOracle implements JobObserver {
       jobFiles(disk).flatMap(([, entry]) => {
         if (entry === null || isFinished(entry.job)) return [];
         const { id, host, guests, waitsFor, beganUnder } = entry.job;
-        // Only `confirm-dead` ends a process in gossip mode, or one whose claim, and perhaps pin, a reset has lost.
-        const mayBeUnconfined = oracle.claims.wasReset || oracle.executions.isGossip(guests[0] ?? "");
+        // Only `confirm-dead` ends a process in gossip mode, or one whose claim, and perhaps pin, is no longer known.
+        const isForgotten = desiredGuests[spec.guests.findIndex(({ name }) => name === guests[0])]?.promised === false;
+        const mayBeUnconfined = oracle.claims.wasReset || isForgotten || oracle.executions.isGossip(guests[0] ?? "");
         if (mayBeUnconfined && isLost(beganUnder?.host)) return [];
         if (this.#fleet.machineNamed(host)?.isPolicyBroken || isLost(oracle.claims.owner(guests[0] ?? "")?.value.owner))
           return [];
@@ -153,8 +154,10 @@ export class JobOracle implements JobObserver {
     for (const work of this.#work) if (work.process === process) this.#work.delete(work);
   }
 
-  /** Whether the process belongs to the chosen claim, so that it is to execute again. */
-  /** In gossip mode the job's host can replace a silent owner's copy, although the register still names that owner. */
+  /**
+   * Whether the process belongs to the chosen claim, so that it is to execute again. In gossip mode the job's host can
+   * replace a silent owner's copy, although the register still names that owner.
+   */
   #isOwned(process: GuestProcess, jobHost: string): boolean {
     const { claims, executions } = this.#fleet.oracle;
     const { owner = null } = claims.owner(process.guest)?.value ?? {};
@@ -167,7 +170,8 @@ export class JobOracle implements JobObserver {
     const { machines, spec } = this.#fleet;
     const damaged = spec.faults.flatMap((fault) => (fault.kind === "damaged-job" ? fault.host : []));
     const lost = machines.flatMap(({ member, isResponsive, node }) => (member && !isResponsive ? node : []));
-    const intact = spec.voters.filter((node) => !damaged.includes(node) && !lost.includes(node));
+    const wiped = spec.faults.flatMap((fault) => (fault.kind === "wipe-disk" ? fault.host : []));
+    const intact = spec.voters.filter((node) => ![...damaged, ...wiped, ...lost].includes(node));
     return damaged.length > 0 && lost.length > 0 && 2 * intact.length <= spec.voters.length;
   }
 

@@ -102,10 +102,10 @@ export function hasMemoryFor(fleet: Fleet, machine: Machine, { name, memoryMib }
 /** A guest that was never claimed may wait for a host that is gone for good, if the other hosts name that host. */
 export function awaitsLostHost(fleet: Fleet, guest: string): boolean {
   if (isPinnedToLostMachine(fleet, guest)) return true;
-  const { owner = null, epoch = 0 } = fleet.oracle.claims.owner(guest)?.value ?? {};
+  const { epoch = 0 } = fleet.oracle.claims.owner(guest)?.value ?? {};
   const { faults, guests } = fleet.spec;
   const isRestored = faults.some((fault) => "restoredOn" in fault && guests[fault.guest]?.name === guest);
-  if (epoch > 0 && !(isRestored && owner === null)) return false;
+  if (epoch > 0 && !isRestored) return false;
   // A voter serves no first claim of a guest that a silent machine with the claimant's name ran in gossip mode.
   const changesMode = guests.some(({ name, changesMode }) => name === guest && changesMode === true);
   if (changesMode && fleet.clones.some(({ powered }) => !powered)) return true;

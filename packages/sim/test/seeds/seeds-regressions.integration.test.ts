@@ -173,6 +173,13 @@ test("a guest that was handed to a host without enough memory does not keep a sm
   expectNoViolation(754855915, { mixed: true, resets: true });
 });
 
-test("the oracle allows a new incarnation to a wiped host that one voter takes for another machine", () => {
-  expectNoViolation(692786095, { mixed: true, offlineChanges: true, names: true, site: true });
+test.each([
+  [692786095, "the oracle allowed no new incarnation to a wiped host that one voter takes for another machine"],
+  [328122841, "a restored copy was suspended instead of adopted, because its deleted guest was still being released"],
+  [328122978, "a reinstalled host never learned of its own fenced claim, and waited for the report of a lost host"],
+  [328123249, "the oracle expected a takeover of a lost host's job, although its guest's claim was forgotten"],
+  [328123665, "the oracle expected jobs to end although a wiped disk, a damaged file and a lost host left no majority"],
+  [328124447, "the oracle expected the start of a restored guest whose host had died before claiming it"],
+])("the guarantees hold for seed %i with the options of a release (regression: %s)", (seed) => {
+  expectNoViolation(seed, { mixed: true, offlineChanges: true, names: true, site: true });
 });
