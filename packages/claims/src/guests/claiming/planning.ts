@@ -9,6 +9,7 @@
 import type { Now } from "../../base/time.ts";
 import type { HostId, PromisedGuest } from "../../base/types.ts";
 import { decodeHostAdvert } from "../../formats/host-adverts.ts";
+import type { HostAdvert } from "../../formats/messages.ts";
 import { type Placement, plan } from "../../placement/plan.ts";
 import { shutdownMsOf } from "../actions.ts";
 import { type ControllerContext, memoryLeftKib, memoryUnusedKib } from "../context.ts";
@@ -169,13 +170,18 @@ function reserveForOwner(context: ControllerContext, g: GuestState, usualMs: num
   const advert = context.gossip.store.hosts.get(host);
   if (vacancy === undefined || advert === undefined || advert.inc <= (known?.inc ?? 0) || vacancy.excluded.has(host))
     return false;
-  const { matches, policy, isDraining } = decodeHostAdvert(advert);
-  if (isDraining || !isFresh(context, host, now) || !(policy === "" || matches.has(promise?.placementKey ?? "")))
-    return false;
+  const { policy, isDraining } = decodeHostAdvert(advert);
+  if (isDraining || !isFresh(context, host, now) || !mayMatch(advert, promise)) return false;
   const startupMs = advert.leased && policy !== "" ? 0 : context.rules.grantMs(context.membership.config.profile);
   assignPlan(vacancy, { host, why: "it last ran on that host", sinceMs: now.bootMs, forMs: usualMs + startupMs });
   context.touch(g);
   return true;
+}
+
+/** A host that has not read its policy yet may match any class. */
+function mayMatch(advert: HostAdvert, promise: PromisedGuest | undefined): boolean {
+  const { matches, policy } = decodeHostAdvert(advert);
+  return policy === "" || matches.has(promise?.placementKey ?? "");
 }
 
 function avoided(context: ControllerContext, g: GuestState, now: Now): readonly HostId[] {
@@ -215,9 +221,10 @@ function isStuckOn(context: ControllerContext, g: GuestState, host: HostId): boo
   const { self, gossip, holder, rules } = context;
   const { known, promise } = g;
   if (known === undefined || promise === undefined || g.counted.load > 0) return false;
-  const presentInc = host === self ? holder.identity.inc : (gossip.store.hosts.get(host)?.inc ?? 0);
+  const advert = gossip.store.hosts.get(host);
+  const presentInc = host === self ? holder.identity.inc : (advert?.inc ?? 0);
   const isLastOwner = known.owner === host && known.run.pin === undefined && rules.isOutlived(known, presentInc);
   if (!isLastOwner && !(host === self && known.next === self)) return false;
-  if (excludes(obstacleOn(context, host, g.guest))) return true;
+  if (excludes(obstacleOn(context, host, g.guest)) || (advert !== undefined && !mayMatch(advert, promise))) return true;
   return host === self && g.vacancy === undefined && !fitsWithoutPlan(context, g, promise);
 }
