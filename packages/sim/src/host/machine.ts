@@ -125,6 +125,11 @@ export class Machine implements ProcessHost {
     return this.#frozenReasons > 0;
   }
 
+  /** How long processes have been able to run in this boot. */
+  get upMs(): number {
+    return this.now().bootMs - bootedMs;
+  }
+
   get bootId(): string {
     return `${this.name}-boot-${this.#bootCount}`;
   }

@@ -168,10 +168,11 @@ export class JobOracle implements JobObserver {
   /** Whether lost hosts and damaged files leave no majority with all jobs, until an operator removes those hosts. */
   #awaitsRemoval(): boolean {
     const { machines, spec } = this.#fleet;
-    const damaged = spec.faults.flatMap((fault) => (fault.kind === "damaged-job" ? fault.host : []));
+    const damaged = spec.faults.flatMap((fault) =>
+      fault.kind === "damaged-job" || fault.kind === "wipe-disk" ? fault.host : [],
+    );
     const lost = machines.flatMap(({ member, isResponsive, node }) => (member && !isResponsive ? node : []));
-    const wiped = spec.faults.flatMap((fault) => (fault.kind === "wipe-disk" ? fault.host : []));
-    const intact = spec.voters.filter((node) => ![...damaged, ...wiped, ...lost].includes(node));
+    const intact = spec.voters.filter((node) => !damaged.includes(node) && !lost.includes(node));
     return damaged.length > 0 && lost.length > 0 && 2 * intact.length <= spec.voters.length;
   }
 

@@ -4,11 +4,18 @@ import type { HypervisorRequest } from "../host/hypervisor.ts";
 import type { Machine } from "../host/machine.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
 
+/** A host claims its guests about half a second after its boot. */
+const unseenMs = 1_000;
+/** A voter that has booted grants no lease for at most this long. */
+const quarantineMaxMs = 30_000;
+
 /** Checks that a site goes down cleanly and in order, and that one host at a time has the maintenance slot. */
 export class SiteOracle {
   readonly #fleet: ObservedFleet;
   /** Until when each host's disk has had an order to shut the fleet down. */
   readonly #orderedUntilMs = new Map<Machine, number>();
+  /** The boots that began too late for a host that was powering off to see them, and to leave them a long lease. */
+  readonly #unseenBoots = new Set<string>();
   #slot: { readonly host: string; readonly untilMs: number } | undefined;
 
   constructor(fleet: ObservedFleet) {
@@ -35,6 +42,7 @@ export class SiteOracle {
     const { spec, oracle, queue } = this.#fleet;
     const process = machine.hypervisor.processes.get(guest);
     if (spec.isOrderly !== true || process === undefined || process.executions === 0) return;
+    if (request === "suspend" && this.#unseenBoots.has(machine.bootId) && machine.upMs < quarantineMaxMs) return;
     if (request === "suspend" || request === "destroy" || request === "kill")
       oracle.report("UNCLEAN_SHUTDOWN", `${request} of ${guest} on ${machine.name}`);
     if (request !== "shutdown" || !this.wasOrdered(machine, queue.nowMs)) return;
@@ -45,6 +53,8 @@ export class SiteOracle {
 
   poweredOff({ hypervisor, name }: Machine): void {
     if (this.#fleet.spec.isOrderly !== true) return;
+    for (const { powered, upMs, bootId } of this.#fleet.machines)
+      if (powered && upMs < unseenMs) this.#unseenBoots.add(bootId);
     for (const { guest, executions } of hypervisor.processes.values())
       if (executions > 0) this.#fleet.oracle.report("UNCLEAN_SHUTDOWN", `${name} powers off with ${guest}`);
   }
