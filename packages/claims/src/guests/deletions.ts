@@ -44,7 +44,7 @@ export class Deletions {
   onPromise({ guest, isDeleted, hasRecordedDisks }: PromisedGuest, now: Now): void {
     const deletion = this.#deletions.get(guest);
     if (isDeleted === true) {
-      if (deletion === undefined || deletion.stage === "reused") this.#note(guest, "begun", now);
+      if (deletion === undefined || deletion.stage === "reused") this.#note(guest, "begun");
     } else if (deletion?.stage === "begun") this.#drop(guest);
     else if (deletion?.stage === "done") {
       this.#set({ ...deletion, stage: "reused" });
@@ -53,14 +53,14 @@ export class Deletions {
   }
 
   /** Notes the orders again, because one may have been given or received since the deletion began. */
-  onPromiseDropped(guest: GuestId, now: Now): void {
+  onPromiseDropped(guest: GuestId): void {
     const stage = this.stageOf(guest);
-    if (stage === "begun" || stage === "done") this.#note(guest, stage, now);
+    if (stage === "begun" || stage === "done") this.#note(guest, stage);
   }
 
   /** Catches up with a deletion that this host has missed, or has followed with an earlier release. */
   onMissed(guest: GuestId, now: Now): void {
-    this.#note(guest, "done", now);
+    this.#note(guest, "done");
     this.end(guest, "deletion", now);
   }
 
@@ -90,9 +90,9 @@ export class Deletions {
     }
     if (rules.endsWith("failures", ending) && g !== undefined) forgetAttempts(g);
     // An order ends under its own serial, as a timed one does. That needs no ballot, and cannot end a later order.
-    const order = holds.stops.latest(guest, undefined, now);
-    if (rules.endsWith("stop", ending) && order !== undefined && order.serial === stop)
-      holds.stops.merge([{ ...order, remainingMs: 0 }], now);
+    const { by = "an unconfirmed command" } = holds.stops.latest(guest, undefined, now) ?? {};
+    if (rules.endsWith("stop", ending) && stop !== undefined)
+      holds.stops.merge([{ guest, by, serial: stop, remainingMs: 0 }], now);
     const about = { kind: "guest", name: guest } as const;
     if (rules.endsWith("guest hold", ending) && holds.inForce(about)?.serial === hold) holds.expire(about, now);
     if (rules.endsWith("placement", ending)) {
@@ -121,9 +121,9 @@ export class Deletions {
     );
   }
 
-  #note(guest: GuestId, stage: StoredDeletion["stage"], now: Now): void {
+  #note(guest: GuestId, stage: StoredDeletion["stage"]): void {
     const { holds } = this.#context;
-    const stop = holds.stops.latest(guest, undefined, now)?.serial;
+    const stop = holds.stops.lastSerial(guest);
     const hold = holds.inForce({ kind: "guest", name: guest })?.serial;
     this.#set({ guest, stage, ...(stop !== undefined && { stop }), ...(hold !== undefined && { hold }) });
   }

@@ -51,7 +51,7 @@ export class Promises {
     for (const g of all.values())
       if (g.promise !== undefined && !names.has(g.guest)) {
         dropPromise(g, now);
-        this.#deletions.onPromiseDropped(g.guest, now);
+        this.#deletions.onPromiseDropped(g.guest);
         advertChanged(g);
       }
     const wanted = promised.filter((p) => p.wanted !== "down");

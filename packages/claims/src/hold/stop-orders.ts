@@ -24,6 +24,8 @@ const answerBytesMax = 4_000;
 export class StopOrders {
   readonly #outbox: Outbox;
   readonly #orders = new Map<GuestId, TrackedOrder>();
+  /** The serial of this host's last command for each guest. A register may have it although the command has failed. */
+  readonly #commanded = new Map<GuestId, number>();
   /** The orders that hold messages carry. */
   #newest: ReadonlyMap<GuestId, TrackedOrder> = new Map();
   #changedAdverts = new Set<GuestId>();
@@ -73,6 +75,16 @@ export class StopOrders {
     return own === undefined || (other !== undefined && replaces(toTracked(other, now), own))
       ? other
       : toOrder(own, now);
+  }
+
+  noteCommand({ guest, serial }: StopOrder): void {
+    this.#commanded.set(guest, serial);
+  }
+
+  /** Returns the highest serial that this host knows to have been given for the guest, confirmed or not. */
+  lastSerial(guest: GuestId): number | undefined {
+    const serials = [this.#orders.get(guest)?.serial ?? [], this.#commanded.get(guest) ?? []].flat();
+    return serials.length === 0 ? undefined : Math.max(...serials);
   }
 
   /** Returns the stops that fit into a hold message. */
@@ -125,6 +137,7 @@ export class StopOrders {
 
   /** Deletes the orders of guests that every member has forgotten. */
   forget(guests: readonly { readonly guest: GuestId }[], now: Now): void {
+    for (const { guest } of guests) this.#commanded.delete(guest);
     if (guests.filter(({ guest }) => this.#orders.delete(guest)).length === 0) return;
     this.version += 1;
     this.#change([], now);

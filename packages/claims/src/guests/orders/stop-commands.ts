@@ -44,6 +44,7 @@ export class StopCommands {
     const highest = Math.max(holds.stops.highestSerial, this.#pending.get(guest)?.order.serial ?? 0);
     const order = { ...command, serial: Math.max(command.serial, highest + 1) };
     if (!rules.awaitsStopBallot()) holds.stops.merge([order], now);
+    holds.stops.noteCommand(order);
     claimant.abandonStop(guest);
     this.#pending.set(guest, { order, untilMs: now.bootMs + stopCommandMs, retryAtMs: now.bootMs });
   }
