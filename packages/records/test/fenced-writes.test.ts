@@ -1,5 +1,12 @@
 import { expect, test } from "vitest";
-import { afterSample, remedyOf, type WriteHistory, type WriteSample } from "../src/fenced-writes.ts";
+import {
+  afterSample,
+  isExposed,
+  isFailing,
+  remedyOf,
+  type WriteHistory,
+  type WriteSample,
+} from "../src/fenced-writes.ts";
 
 type Disk = "writes" | "fails" | "idles" | "is stopped" | "fails to flush";
 type Period = readonly [seconds: number, disk: Disk, host?: Partial<WriteSample>];
@@ -7,8 +14,10 @@ type Period = readonly [seconds: number, disk: Disk, host?: Partial<WriteSample>
 const isolated = { isLeased: false };
 const fenced = { inc: 2 };
 
-/** Samples a guest every 5 s, and returns the remedies in the order of their first appearance. */
-function remedies(periods: readonly Period[]): readonly string[] {
+const remedies = (periods: readonly Period[]) => observe(periods).remedies;
+
+/** Samples a guest every 5 s. The remedies are in the order of their first appearance. */
+function observe(periods: readonly Period[]) {
   let history: WriteHistory = { inc: 1, requests: [] };
   let [nowMs, done, failed, failedFlushes] = [0, 0, 0, 0];
   const found = new Set<string>();
@@ -26,7 +35,7 @@ function remedies(periods: readonly Period[]): readonly string[] {
       const remedy = remedyOf(history, sample);
       if (remedy !== undefined) found.add(remedy);
     }
-  return [...found];
+  return { remedies: [...found], history };
 }
 
 test.each<[string, ...Period[]]>([
@@ -62,4 +71,15 @@ test("a guest whose writes keep failing without a lease is paused, and may recov
       [60, "writes", fenced],
     ]),
   ).toEqual(["pause"]);
+});
+
+test.each<[string, { isExposed: boolean; isFailing: boolean }, ...Period[]]>([
+  ["fails without a fence", { isExposed: false, isFailing: false }, [10, "fails"]],
+  ["is idle after a fence", { isExposed: true, isFailing: false }, [10, "idles", fenced]],
+  ["fails after a fence", { isExposed: true, isFailing: true }, [10, "fails", fenced]],
+  ["is paused by an error after a fence", { isExposed: true, isFailing: true }, [10, "is stopped", fenced]],
+  ["writes again", { isExposed: true, isFailing: false }, [10, "fails", fenced], [10, "writes", fenced]],
+])("a guest that %s has the state %o", (_, expected, ...periods) => {
+  const { history } = observe(periods);
+  expect({ isExposed: isExposed(history), isFailing: isFailing(history) }).toEqual(expected);
 });

@@ -2,7 +2,7 @@ import type { GuestView, HostEvent, StartObstacle } from "@berth/claims";
 import { describe, expect, it } from "vitest";
 import { Readiness } from "../../src/readiness/readiness.ts";
 import { sleep } from "../../src/task.ts";
-import { record } from "../start/fixtures.ts";
+import { disk, record } from "../start/fixtures.ts";
 import { startingHost } from "../start/starting-host.ts";
 
 /** The readiness of h2, after the first check of guests that h1 owns. A check takes `world.checkMs`. */
@@ -152,6 +152,14 @@ describe("the record version that a start would use", () => {
       advance(ms);
       expect(heldOf(fed)).toEqual([{ guest: "db1", version: { epoch: 1, serial, host: "h1" } }]);
     }
+  });
+
+  it("comes with the home of a guest that is off, and says whether a disk is local", () => {
+    const { fed, starting, readiness, finish } = readyHost(["db1"]);
+    fed.length = 0;
+    starting.records.set("db1", record({ disks: [disk("/vm/db")], extension: { off: "stopped" } }));
+    finish(readiness.refresh("db1"));
+    expect(heldOf(fed)).toMatchObject([{ guest: "db1", home: "h1", hasLocalDisk: true }]);
   });
 
   it("is withdrawn while a waiver lasts, or once the guest is no longer checked", () => {

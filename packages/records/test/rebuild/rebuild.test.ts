@@ -14,11 +14,12 @@ const stop = { guest: "db1", serial: 10, by: "ann" };
 const epochAt = (wallClockMs: number) => newRebuild(1, { memberList: 1, wallClockMs }, []).epoch;
 
 describe("a guest with a restored record", () => {
-  it("starts on its shared disk, with its saved TPM", () => {
+  it("starts on its shared disk, with its saved TPM and a warning", () => {
     const { h1 } = rebuiltFleet(backupOf(withTpm));
     expect(h1.status()).toBeUndefined();
     expect(h1.start()).toBe("/vm/db");
     expect(h1.seen.installed).toEqual(["/tpm"]);
+    expect(h1.seen.logged).toContainEqual(expect.stringContaining("db1 gets the last saved copy of its TPM state"));
   });
 
   it("waits until every member has reported under its newest policy, or is removed", () => {
@@ -157,6 +158,14 @@ describe("a guest without a record", () => {
     const { h1 } = rebuiltFleet(olderBackup);
     h1.world.creation = "since";
     expect(h1.start()).toBe("/vm/db");
+  });
+
+  it("claims above the rebuild's epoch in quorum mode while a member may still bring an earlier guest's record", () => {
+    const h1 = rebuiltHost("h1", olderBackup);
+    h1.reset();
+    h1.world.creation = "since";
+    expect(h1.keeper.epochFloor("later", "quorum")).toBe(epochAt(nowMs));
+    expect(h1.keeper.epochFloor("later", "gossip")).toBeUndefined();
   });
 
   it("is new if policy first names it later, unless it has an earlier tag, or a TPM and an existing disk", () => {

@@ -40,7 +40,12 @@ export function rebuiltHost(self: string, backup?: SavedGuests, surviving?: Stor
     isDisposable: false,
     hasPolicy: true,
   };
-  const seen = { stops: new Map<string, StopOrder>(), installed: [] as string[], isDiscarded: false };
+  const seen = {
+    stops: new Map<string, StopOrder>(),
+    installed: [] as string[],
+    logged: [] as string[],
+    isDiscarded: false,
+  };
   const inspect = (paths: readonly string[]) =>
     immediately(() => paths.map((path) => ({ ...(world.files.get(path) ?? missing), path, inode: path })));
   const common = { self, records, writesData: () => true, creationOf: () => world.creation };
@@ -74,7 +79,7 @@ export function rebuiltHost(self: string, backup?: SavedGuests, surviving?: Stor
     disksWithNewTpm: () => world.tpmDisks,
     builtDisk: () => "/vm/db",
     volumes: () => immediately(world.volumes),
-    log: () => {},
+    log: ({ text }) => void seen.logged.push(text),
     guest: () => undefined,
     cachedMetadata: () => undefined,
     recordExchange: { request: () => {} },

@@ -34,6 +34,13 @@ test.each<[string, FoundDisk, StoredRecord | undefined, ImageOccasion, RecordedB
   ["keeps its identity if it is replaced during a run", file, holding(written), "same run", [written]],
   ["is the copy that a start has accepted", file, holding(template), "new run", [fresh]],
   ["stays marked as written in a new run", file, holding(written), "new run", [restored]],
+  [
+    "keeps its digest in a new run if it is unchanged",
+    { ...file, ids: ["old"] },
+    holding(template),
+    "new run",
+    [template],
+  ],
   ["may be restored at the guest's home", file, holding(written), "at home", [restored]],
   ["is not restored by a file on another mount", { ...file, mount: "/other" }, holding(written), "at home", [written]],
   ["is not restored by another template", file, holding(template), "at home", [template]],
