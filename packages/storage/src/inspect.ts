@@ -60,8 +60,10 @@ export async function statPaths(
   const byMount = Map.groupBy(new Set(paths), (path) => mountPointOf(path, host));
   await Promise.all(
     [...byMount].map(async ([mount, all]) => {
+      const isNfs = /^nfs4?$/.test(locatePath(all[0] as string, host)?.mount.type ?? "");
+      const options = { followLinks, bypassesCache: isNfs };
       for (let first = 0; first < all.length; first += pathsPerProbe)
-        for (const [path, status] of await statOnMount(mount, all.slice(first, first + pathsPerProbe), followLinks))
+        for (const [path, status] of await statOnMount(mount, all.slice(first, first + pathsPerProbe), options))
           statuses.set(path, status);
     }),
   );
@@ -87,15 +89,21 @@ export function mountPointOf(path: string, host: DiskHost): string {
 
 const stats = new Batches<string, ReadonlyMap<string, PathStatus>>(pathsPerProbe);
 
+interface StatOptions {
+  readonly followLinks: boolean;
+  /** For up to a minute, an NFS client does not notice that another host has created, replaced or deleted a file. */
+  readonly bypassesCache: boolean;
+}
+
 async function statOnMount(
   mount: string,
   paths: readonly string[],
-  followLinks: boolean,
+  options: StatOptions,
 ): Promise<[string, PathStatus][]> {
   const statuses = await stats.join(
-    `${followLinks} ${mount}`,
+    `${options.followLinks} ${options.bypassesCache} ${mount}`,
     paths,
-    async (take) => new Map(await statBatch(mount, take, followLinks)),
+    async (take) => new Map(await statBatch(mount, take, options)),
   );
   return paths.map((path) => [path, statuses.get(path) as PathStatus]);
 }
@@ -103,18 +111,31 @@ async function statOnMount(
 async function statBatch(
   mount: string,
   take: () => readonly string[],
-  followLinks: boolean,
+  { followLinks, bypassesCache }: StatOptions,
 ): Promise<[string, PathStatus][]> {
   const format = "--printf=%n\\0%i %.9W %f %s %b %.9Y %.9Z %u\\n\\0";
-  const output = await runProbe(mount, () => ["stat", ...(followLinks ? ["-L"] : []), format, "--", ...take()]);
-  const paths = take();
+  const flags = [...(followLinks ? ["-L"] : []), ...(bypassesCache ? ["--cached=never"] : [])];
+  // The client forgets the names in a directory once it has seen that the directory has changed.
+  const operands = () =>
+    bypassesCache ? [...new Set([...take().flatMap((path) => directoriesAbove(path, mount)), ...take()])] : take();
+  const output = await runProbe(mount, () => ["stat", ...flags, format, "--", ...operands()]);
+  const paths = operands();
   if (output === undefined) return paths.map((path) => [path, { is: "unknown", why: `${mount} does not respond` }]);
+  // GNU's stat has had the option since version 8.32.
+  if (bypassesCache && output.stdout.length === 0 && output.stderr.includes("--cached"))
+    return statBatch(mount, take, { followLinks, bypassesCache: false });
   const found = new Map<string, PathStatus>();
   for (const [, path = "", fields = ""] of String(output.stdout).matchAll(/([^\0]*)\0([^\n]*)\n\0/g))
     found.set(path, parseStat(fields));
   // stderr has one line for each failed path, in order.
   const errors = output.stderr.split("\n").map((line) => line.slice(line.lastIndexOf(": ") + 2));
   return paths.map((path) => [path, found.get(path) ?? statusOfError(errors.shift() ?? "")]);
+}
+
+/** Returns the highest directory first. */
+function directoriesAbove(path: string, mount: string): string[] {
+  const parent = dirname(path);
+  return path === mount || parent === path ? [] : [...directoriesAbove(parent, mount), parent];
 }
 
 function parseStat(fields: string): PresentPath {
