@@ -62,10 +62,10 @@ function engineHost(stored?: Job) {
     },
     tools: { has: () => world.hasTools, kill: () => seen.push("kills its tools") },
     now: () => ({ bootMs: time.timers.nowMs() }),
-    notify: ({ kind }) => seen.push(kind),
+    notify: ({ kind }: { kind: string }) => seen.push(kind),
     survey: () => ({ ...world, hostsOf: () => ({ candidates: ["h1"], owner: "h1", home: "h1" }) }),
-    failureOf: (error) => ({ code: "X", message: String(error), isFinal: false }),
-    report: ({ kind }) => seen.push(kind),
+    failureOf: (error: unknown) => ({ code: "X", message: String(error), isFinal: false }),
+    report: ({ kind }: { kind: string }) => seen.push(kind),
   } as never);
   /** Returns what has happened since the last call. */
   const within = (seconds: number) => {
