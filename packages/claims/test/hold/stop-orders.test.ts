@@ -119,3 +119,12 @@ test("forgetting a guest changes the version only if the guest had an order", ()
 test("orders that fill the space exactly still fit", () => {
   expect([400, 399].map((bytes) => fittingStops(many("s", 3), bytes).length)).toEqual([2, 1]);
 });
+
+test("the last serial of a guest includes a command that no quorum has confirmed, until the guest is forgotten", () => {
+  const { stops } = copyOf([order("g", 5)]);
+  expect([stops.lastSerial("g"), stops.lastSerial("other")]).toEqual([5, undefined]);
+  stops.noteCommand(order("g", 8));
+  expect(stops.lastSerial("g")).toBe(8);
+  stops.forget([{ guest: "g" }], at(0));
+  expect(stops.lastSerial("g")).toBeUndefined();
+});

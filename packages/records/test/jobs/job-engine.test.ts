@@ -20,18 +20,21 @@ function engineHost(stored?: Job) {
     isReady: true,
     hasTools: false,
     pauses: [] as JobPause[],
-    peer: { responds: true, job: undefined as Job | undefined },
+    onWrite: () => {},
+    peer: { responds: true, mayBeWorking: true, job: undefined as Job | undefined },
+    /** Why the silent h2 may still perform a step. */
+    mayRunStep: "lease" as string | undefined,
     finishStep: () => {},
   };
   const seen: string[] = [];
   let abort = (_why: string) => {};
   const peers = {
     hosts: () => ["h2"],
-    vote: () => immediately(() => undefined),
+    vote: () => immediately(() => void world.onWrite()),
     read: () =>
       immediately(() => {
         if (!world.peer.responds) throw new Error("no response");
-        return { job: world.peer.job, mayBeWorking: true };
+        return world.peer;
       }),
   };
   const stepsOf: EnginePorts<Job>["stepsOf"] = (turn) => ({
@@ -55,10 +58,12 @@ function engineHost(stored?: Job) {
     ...{ self: "h1", rules: jobRules, timers: time.timers, replica, peers, stepsOf },
     journal: journalOf("h1", replica, ["h1"], peers),
     claims: {
-      leaseTerm: () => (world.term === undefined ? undefined : { number: world.term, run: "r" }),
+      leaseTerm: () => (world.term === undefined ? undefined : { number: world.term, run: { inc: 1, life: 2 } }),
       guest: () => undefined,
       mayRunOn: () => undefined,
       jobPauses: () => world.pauses,
+      mayRunStep: () => world.mayRunStep,
+      summary: () => ({ config: { voters: [], profile: { fenceMs: 5_000 } } }),
     },
     tools: { has: () => world.hasTools, kill: () => seen.push("kills its tools") },
     now: () => ({ bootMs: time.timers.nowMs() }),
@@ -107,6 +112,13 @@ describe("a new job", () => {
     expect(within(1)).toEqual(["begins", "performs"]);
   });
 
+  it("is reported as working from its beginning to its end", () => {
+    const { engine, world } = busyHost();
+    expect(engine.mayBeWorking("a")).toBe(true);
+    world.finishStep();
+    expect(engine.mayBeWorking("a")).toBe(false);
+  });
+
   it("is undone when it is canceled", () => {
     const { engine, within, replica } = busyHost();
     engine.cancel("a");
@@ -126,6 +138,23 @@ describe("a turn", () => {
     const { world, within } = busyHost();
     world.term = 2;
     expect(within(1).slice(0, 2)).toEqual(["kills its tools", "ends: its host has lost its lease"]);
+  });
+
+  it("changes nothing if the lease has ended while it stored that its step begins", () => {
+    const { engine, finish, world, within, replica } = engineHost();
+    world.onWrite = () => {
+      if (replica.get("a")?.hasBegun) world.term = undefined;
+    };
+    finish(engine.begin(jobOf(["move-disk"])));
+    expect(within(1)).not.toContain("performs");
+  });
+
+  it("waits for the tools of an earlier attempt, and says so if they do not end", () => {
+    const { engine, finish, world, within, replica } = engineHost();
+    world.hasTools = true;
+    finish(engine.begin(jobOf(["move-disk"])));
+    expect(within(6)).not.toContain("performs");
+    expect(replica.get("a")?.failure?.message).toContain("has not ended");
   });
 
   it("ends when another host has taken the job over", () => {
@@ -157,6 +186,52 @@ describe("a job that an earlier agent run has left", () => {
     expect(engine.mayBeWorking("a")).toBe(true);
     Object.assign(world, { hasTools: false, term: undefined });
     expect(engine.mayBeWorking("a")).toBe(true);
+  });
+});
+
+describe("a job of another host", () => {
+  const begun = { host: "h2", run: { inc: 1, life: 1 }, at: 1 };
+  const onDisks = jobOf(["grow-disk", "grow-disk"], begun);
+  const takeover = ["continues", "performs"];
+
+  it("stays there while that host responds, even without its lease", () => {
+    const { world, within } = engineHost(onDisks);
+    world.mayRunStep = undefined;
+    expect(within(60)).toEqual([]);
+    world.peer.mayBeWorking = false;
+    expect(within(60)).toEqual([]);
+  });
+
+  it("moves to the guest's host if it waits, once its turn is over", () => {
+    const { world, within } = engineHost({ ...onDisks, waitsFor: "storage" });
+    expect(within(60)).toEqual([]);
+    world.peer.mayBeWorking = false;
+    expect(within(3)).toEqual(takeover);
+  });
+
+  it("is taken over from a silent host only when that host can no longer perform a step", () => {
+    const { world, within, engine } = engineHost(onDisks);
+    world.peer.responds = false;
+    expect(within(60)).toEqual([]);
+    world.mayRunStep = undefined;
+    expect([within(3), engine.mayBeWorking("a")]).toEqual([takeover, true]);
+  });
+
+  it("is not continued if that host has finished it", () => {
+    const { world, within, replica } = engineHost({ ...onDisks, waitsFor: "storage" });
+    Object.assign(world.peer, { mayBeWorking: false, job: { ...onDisks, serial: 9, phase: "done" } });
+    expect([within(60), replica.get("a")?.phase]).toEqual([[], "done"]);
+  });
+
+  it("leaves a silent host after the fence time if it changes only policy, unless the host is held", () => {
+    const { world, within } = engineHost(jobOf(["policy", "policy"], begun));
+    within(60);
+    world.peer.responds = false;
+    expect(within(3)).toEqual([]);
+    world.mayRunStep = "hold";
+    expect(within(60)).toEqual([]);
+    world.mayRunStep = "lease";
+    expect(within(3)).toEqual(takeover);
   });
 });
 

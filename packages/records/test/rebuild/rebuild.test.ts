@@ -168,6 +168,12 @@ describe("a guest without a record", () => {
     expect(h1.keeper.epochFloor("later", "gossip")).toBeUndefined();
   });
 
+  it("waits although Berth has created it since, if a saved record of its name may be its own", () => {
+    const { h1 } = rebuiltFleet(backupOf(onShare({ disks: [disk("/vm/db")] })));
+    h1.world.creation = "since";
+    expect(h1.start).toThrow("is its newest copy");
+  });
+
   it("is new if policy first names it later, unless it has an earlier tag, or a TPM and an existing disk", () => {
     const { h1 } = rebuiltFleet(olderBackup);
     h1.world.promised.push("later");
@@ -230,4 +236,15 @@ describe("a host that is restored into a living fleet", () => {
 it("takes no reset for a rebuild if the host has kept its registers or its records", () => {
   expect(rebuiltHost("h1", olderBackup).keeper.beginsAtReset(true, 1, 1)).toBeUndefined();
   expect(rebuiltHost("h1", undefined, onShare()).keeper.beginsAtReset(false, 1, 1)).toBeUndefined();
+});
+
+it("takes the reset of a host without registers, records or a backup for a rebuild", () => {
+  expect(rebuiltHost("h1").keeper.beginsAtReset(false, 1, 1)).toMatchObject({ isComplete: false });
+});
+
+it("changes nothing at a tick of a host that was never restored", () => {
+  const { keeper, world, seen } = rebuiltHost("h1", undefined, onShare());
+  world.isAdmitted = true;
+  for (let ticks = 0; ticks < backupTicks; ticks += 1) keeper.tick();
+  expect([keeper.rebuild, keeper.isUndecided, seen.isDiscarded]).toEqual([undefined, false, false]);
 });

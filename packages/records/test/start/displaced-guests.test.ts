@@ -72,3 +72,21 @@ test.each([
   const ports = { self, inspectDisks: () => immediately(() => [found]) };
   expect(virtualTime().finish(remainingDisplaced(ports, successorOf(onDisk())))).toHaveLength(count);
 });
+
+test.each([
+  ["describes the earlier guest", uuid, "running", 1],
+  ["describes the successor", "clone", "running", 0],
+  ["keeps the earlier guest down", uuid, "down", 0],
+] as const)("a running successor causes a warning or not if a new policy %s", (_, stated, wanted, warnings) => {
+  const { check, world, seen } = rolledBack({ host: "h1" }, stated);
+  world.wanted = wanted;
+  check.checkRunning("db1");
+  expect(seen.logs.filter(({ text }) => text.includes("not the guest that policy describes"))).toHaveLength(warnings);
+});
+
+test("a promise that says nothing about disks holds no guest back", () => {
+  const { world, start, seen } = rolledBack({}, undefined);
+  world.promisedDisks = undefined;
+  start();
+  expect(seen.steps).toContain("start /vm/clone");
+});
