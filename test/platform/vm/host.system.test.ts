@@ -54,7 +54,8 @@ describe("a Debian host", { timeout: minutes(60) }, () => {
     await executing();
     const status = await host.must("berth status");
     expect(status).toContain("watchdog fed");
-    expect(status).toContain(`the watchdog device's timeout is ${watchdogSeconds}000 ms`);
+    // A second of the i6300ESB lasts 1,024 ms.
+    expect(status).toContain(`the watchdog device's timeout is ${watchdogSeconds * 1_024} ms`);
   });
 
   it("runs the hook under libvirt's AppArmor profile: a guest promised down is refused, and an unmanaged one starts", async () => {
