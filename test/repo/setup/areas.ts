@@ -128,7 +128,7 @@ export const areas: Readonly<Record<string, Area>> = {
   "NFS and DRBD": {
     sources: [...storage, "deploy/drbd-fence-peer"],
     suites: ["storage", "pools"],
-    gate: ["test/storage/pools/pool-failover.system.test.ts"],
+    gate: ["test/storage/pools/pool-failover.system.test.ts", "test/storage/nfs-cache.system.test.ts"],
   },
   "status page": {
     sources: [...inAgent("api", "status"), "deploy/prometheus/", "deploy/grafana/"],
