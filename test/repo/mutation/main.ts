@@ -16,7 +16,7 @@ import { instrument, type Mutant } from "./mutants.ts";
 const usage = `usage: npm run mutation -- [options] [FILE|DIRECTORY|GLOB...]
   FILE...      sources of packages/records or packages/claims; default: the record, start, replica and stop code
   --seed N     the seed of the draw; default: a random one, which is printed
-  --count N    the number of mutants; default: 100
+  --count N    the number of mutants; default: 400, or only the first 100 if they leave at most 5 survivors
   --seeds N    the number of simulator seeds, of which each mutant gets those that reach it; default: 200
   --rules      judge every mutant of the volumes' safety rules, or of FILE, by each file's own test; none may survive
   --unit-only  run no scenarios and no seeds
@@ -40,7 +40,7 @@ const files = readTargets(root, targets.length > 0 ? targets : rules ? ruleTarge
 const mutants = drawMutants(
   files,
   seed,
-  toNumber("count", values.count, rules ? Number.POSITIVE_INFINITY : 100),
+  toNumber("count", values.count, rules ? Number.POSITIVE_INFINITY : 400),
   rules,
 );
 if (mutants.length === 0) refuse("there is nothing to mutate");
@@ -66,16 +66,24 @@ if (process.exitCode === undefined) await judgeAll();
 
 async function judgeAll(): Promise<void> {
   const survivors: string[] = [];
-  await inParallel(mutants, async (mutant) => {
-    const { isCaught, how } = await judge(mutant);
-    const line = `${mutant.path}:${mutant.line}: ${mutant.change} (${how})`;
-    console.log(`${isCaught ? "caught  " : "SURVIVED"}  ${line}`);
-    if (!isCaught) survivors.push(line);
-  });
-  const caught = mutants.length - survivors.length;
+  let judged = 0;
+  const judgeEach = (some: readonly Mutant[]) =>
+    inParallel(some, async (mutant) => {
+      const { isCaught, how } = await judge(mutant);
+      const line = `${mutant.path}:${mutant.line}: ${mutant.change} (${how})`;
+      console.log(`${isCaught ? "caught  " : "SURVIVED"}  ${line}`);
+      if (!isCaught) survivors.push(line);
+      judged += 1;
+    });
+  // A sample of 100 is too small to tell 92% from 88%, so it ends the run only if its result is clear.
+  const sample = rules || values.count !== undefined ? mutants : drawMutants(files, seed, 100);
+  await judgeEach(sample);
+  if (survivors.length * 20 > judged)
+    await judgeEach(mutants.filter(({ id }) => !sample.some((each) => each.id === id)));
+  const caught = judged - survivors.length;
   if (survivors.length > 0) console.log(["", "survivors:", ...survivors.sort()].join("\n  "));
-  console.log(`${caught} of ${mutants.length} mutants caught with --seed ${seed}; ${requiredPercent}% are required`);
-  process.exitCode = caught * 100 >= requiredPercent * mutants.length ? 0 : 1;
+  console.log(`${caught} of ${judged} mutants caught with --seed ${seed}; ${requiredPercent}% are required`);
+  process.exitCode = caught * 100 >= requiredPercent * judged ? 0 : 1;
 }
 
 async function judge({ id }: Mutant): Promise<{ isCaught: boolean; how: string }> {

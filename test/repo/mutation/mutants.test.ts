@@ -69,6 +69,11 @@ it("draws the same distinct mutants from the same seed, and no more than there a
   expect(ids(1, 100)).toEqual([0, 1, 2, 3, 4, 5]);
 });
 
+it("draws the mutants of a smaller sample as a part of every larger one", () => {
+  for (const seed of [1, 2, 3, 4])
+    expect(drawMutants([file], seed, 4)).toEqual(expect.arrayContaining(drawMutants([file], seed, 2)));
+});
+
 it.each(defaultTargets)("can switch every mutant of %s at once", (target) => {
   const files = readTargets(root, [target]);
   const all = findMutants(files);
