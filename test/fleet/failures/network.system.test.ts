@@ -1,5 +1,5 @@
 import { grantMs } from "@berth/claims";
-import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
 import { between } from "../../support/fleet/fabric.ts";
 import { Fleet } from "../../support/fleet/fleet.ts";
 import type { FleetHost } from "../../support/fleet/fleet-host.ts";
@@ -18,6 +18,9 @@ const guests = [
 beforeAll(async () => {
   fleet = await Fleet.start({ guests, later: ["twin"] });
 });
+
+// A cut that a failed test leaves behind would fail all later tests.
+afterEach(() => fleet.heal());
 
 afterAll(async () => {
   await fleet?.stop();
