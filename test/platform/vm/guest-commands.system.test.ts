@@ -81,6 +81,9 @@ test("AppArmor has denied no access to a disk or a backup", async () => {
   // The steps above have compared their contents.
   const afterBackup =
     /name="(\/var\/tmp\/backup-guests\.|\/srv\/backup\/vd|[^"]*\/copy[^"]*\.berth-).* denied_mask="r"/;
-  const relevant = records.filter((record) => !afterBackup.test(record));
+  // When an export ends, libvirt likewise withdraws the access to all scratch files once QEMU has closed the first.
+  // QEMU then cannot unlock the next one, and closes it anyway. An earlier denial would have failed the copy.
+  const afterExport = /operation="file_lock" .* name="[^"]*\/berth-scratch-[^"]*\.vd[b-z]" .* denied_mask="k"/;
+  const relevant = records.filter((record) => !afterBackup.test(record) && !afterExport.test(record));
   expect(relevant.filter((record) => /DENIED.* name="[^"]*(\/srv\/|backup|berth)/.test(record))).toEqual([]);
 });
