@@ -27,13 +27,14 @@ test.each(calls)(
   },
 );
 
-function connectedPair() {
+/** @param call replaces the name of each call in transit, as if another release had sent it */
+function connectedPair(call?: string) {
   const hosts = new Map<string, MigrationRpc>();
   const connect = (self: string) => {
     const rpc = createMigrationRpc({
       self,
       sendNotice(to, notice) {
-        deliver(hosts.get(to), self, notice);
+        deliver(hosts.get(to), self, call && notice.kind === "move-call" ? { ...notice, call } : notice);
         return { kind: "queued" };
       },
       onPeerDown: () => () => {},
@@ -60,10 +61,10 @@ test.each([
   ["drop", { id: "0".repeat(32) }, "h2 refused: no such migration"],
   ["list", {}, "items: "],
 ])("an unknown call, an invalid body or a handler's error fails the call: %s %j", async (name, body, message) => {
-  const [h1, h2] = connectedPair();
+  const [h1, h2] = connectedPair(name);
   h2.register({ drop: () => Promise.reject(new Error("no such migration")), list: () => ({}) as never });
   const failure = { code: "OPERATION_INVALID", message: expect.stringContaining(message) };
-  await expect(h1.call("h2", name as never, body as never)).rejects.toMatchObject(failure);
+  await expect(h1.call("h2", "list", body as never)).rejects.toMatchObject(failure);
 });
 
 test("the condition of an unknown call reaches the caller", async () => {
