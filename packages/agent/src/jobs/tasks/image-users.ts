@@ -143,13 +143,18 @@ async function backingUses(deps: TaskDependencies, uses: readonly Use[]): Promis
   for (const [index, { guest }] of uses.entries()) {
     const { path, stamp, status } = found[index] ?? {};
     if (path === undefined || (stamp === undefined && status?.is !== "denied")) continue;
-    const chain = await backingChain(path, diskHost(deps.policy.resolveVolume));
-    // The merge of another job may just have deleted the image.
-    if (chain === undefined && (await inspect(deps, [path]))[0]?.status.is === "missing") continue;
+    // Another job may just have replaced the file, as a restore does. It is then absent for a moment.
+    const chain = (await chainBelow(deps, path)) ?? (await chainBelow(deps, path));
     if (chain === undefined) throw refusal(`the image ${path} of ${guest} cannot be read`);
     below.push(...chain.map((each) => ({ guest, source: sourceAt(each) })));
   }
   return below;
+}
+
+/** Undefined if the image exists and cannot be read. The merge of another job may just have deleted it. */
+async function chainBelow(deps: TaskDependencies, path: string): Promise<readonly string[] | undefined> {
+  const chain = await backingChain(path, diskHost(deps.policy.resolveVolume));
+  return chain ?? ((await inspect(deps, [path]))[0]?.status.is === "missing" ? [] : undefined);
 }
 
 /** @param xml of a domain, a snapshot or a checkpoint */
