@@ -38,7 +38,8 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     lease-lapses#lapsedMs standby#downSinceMs state#awaited state#contested state#endedRuns state#extensions
     state#hosts state#lastRenewalAt state#leases state#replaced state#syncedOrders state#waiting`,
   revocations: `
-    farewells.json fleet-key-copies.json member-list#byHost member-list#paths members.json tokens.json`,
+    farewells.json fleet-key-copies.json member-list#byHost member-list#paths members.json
+    removal-notifier#numbers tokens.json`,
   "promised name": `
     agent#promisedBefore deletions#deletions promises#everPromised record:deletions record:promised`,
   failures: `host-guests#startFailures`,

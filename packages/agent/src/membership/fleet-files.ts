@@ -16,7 +16,7 @@ export function fleetPaths(stateDir: string): {
   readonly networkKey: string;
   readonly store: string;
   readonly storedOrders: string;
-  /** File of hosts that were removed while unreachable and must still be notified. */
+  /** File of removed hosts that must still be notified. */
   readonly removalNotices: string;
 } {
   return {

@@ -27,7 +27,7 @@ import { changeOfSelf, changesOf, peersOf, type SelfReport, selfReport } from ".
 import { RemovalNotifier } from "./removal-notifier.ts";
 import { VoterManager } from "./voter-manager.ts";
 
-/** Lets the new list reach a removed host before it is disconnected. */
+/** Lets the new list reach a removed host, and its confirmation return, before it is disconnected. */
 const disconnectDelayMs = 200;
 /** Minimum interval between member list changes that one member's self-reports can trigger. */
 const selfReportMs = 10_000;
@@ -97,6 +97,7 @@ export class MembershipManager implements Service {
       key,
       log,
       members: () => this.#members,
+      isUp: (host) => this.#up().has(host),
       ...(networkKey !== undefined && { networkKey: Buffer.from(networkKey.trimEnd()) }),
     });
     this.#numbers = new ListNumbers({ network, members: () => this.#members });
@@ -182,25 +183,20 @@ export class MembershipManager implements Service {
     this.#members = document;
     log.info("FLEET_MEMBERS", `member list ${document.number} is in force: ${changesOf(before, document)}`);
     const isSigner = existsSync(join(home.stateDir, fleetKeyFile));
-    if (isSigner) this.#queueRemovalNotices(before, document);
+    if (isSigner) this.#removals.changed(before, document);
     network.broadcastNotice(isSigner ? { kind: "members", document } : this.#numbers.own);
     clearTimeout(this.#disconnect);
     const isMemberRemoved = before.members.some(({ peerId }) => !document.members.some((one) => one.peerId === peerId));
-    // The signing host stays connected briefly to notify the removed host. All other hosts disconnect it immediately.
-    if (isSigner && isMemberRemoved)
-      this.#disconnect = setTimeout(() => this.#replacePeers(this.peers), disconnectDelayMs);
-    else this.#replacePeers(this.isRemoved ? [] : this.peers);
+    const disconnect = () => this.#replacePeers(this.isRemoved && !isSigner ? [] : this.peers);
+    // The signers and the removed host stay connected briefly. All other hosts disconnect it immediately.
+    if (isMemberRemoved && (isSigner || this.isRemoved)) this.#disconnect = setTimeout(disconnect, disconnectDelayMs);
+    else disconnect();
     this.#logIfRemoved();
   }
 
   #replacePeers(peers: readonly Member[]): void {
     this.#deps.network.replaceMembers(peers);
     this.#deps.onPeersReplaced?.();
-  }
-
-  #queueRemovalNotices(before: MemberDocument, after: MemberDocument): void {
-    const up = this.#up();
-    this.#removals.changed(before, after, (host) => up.has(host));
   }
 
   #logIfRemoved(): void {
@@ -222,6 +218,7 @@ export class MembershipManager implements Service {
   #onNumber(from: HostId, number: number): void {
     const { network, home, key } = this.#deps;
     this.#numbers.receive(from, number);
+    this.#removals.onNumber(from, number);
     if (number !== this.#members.number) return;
     const isSigner = existsSync(join(home.stateDir, fleetKeyFile));
     const listed = isSigner ? this.#members.members.find(({ peerId }) => peerId === key.peerId) : undefined;
@@ -231,6 +228,7 @@ export class MembershipManager implements Service {
 
   #onDocument(from: HostId, document: MemberDocument): void {
     const { network, home } = this.#deps;
+    this.#removals.onNumber(from, document.number);
     if (document.number <= this.#members.number) {
       if (document.number === this.#members.number && document.signature === this.#members.signature) return;
       network.report("replayed", `${from} sent member list ${document.number}, which is not newer`, from);

@@ -1,3 +1,4 @@
+import type { HostId } from "@berth/claims";
 import { addressError } from "@berth/p2p/discovery/addresses";
 import { sendRemovalNotice } from "@berth/p2p/discovery/removal-notice";
 import type { HostKey } from "@berth/p2p/identity/host-key";
@@ -31,15 +32,18 @@ export interface RemovalNotifierOptions {
   readonly key: HostKey;
   readonly networkKey?: Uint8Array;
   readonly members: () => MemberDocument;
+  readonly isUp: (host: HostId) => boolean;
   readonly log: Pick<AgentLog, "info" | "warn">;
   /** Wall clock, ms. @default Date.now */
   readonly nowMs?: () => number;
 }
 
-/** Keeps sending the member list to hosts removed while unreachable, which cannot tell removal from a partition. */
+/** Sends the member list to each removed host until it confirms it. Without it, a removal looks like a partition. */
 export class RemovalNotifier {
   readonly #options: RemovalNotifierOptions;
   readonly #pauses = new Map<string, { readonly nextMs: number; readonly pauseMs: number }>();
+  /** The number of the list that each host has last announced. */
+  readonly #numbers = new Map<HostId, number>();
   readonly #ended = new AbortController();
   #entries: readonly Entry[];
   #sending: Promise<void> | undefined;
@@ -49,12 +53,10 @@ export class RemovalNotifier {
     this.#entries = this.#read();
   }
 
-  /** Queues the hosts that were removed while down. A host that only changed its key is still a member. */
-  changed(before: MemberDocument, after: MemberDocument, isUp: (host: string) => boolean): void {
+  /** Also queues connected hosts, which may miss the list. A host that only changed its key is still a member. */
+  changed(before: MemberDocument, after: MemberDocument): void {
     const nowMs = this.#nowMs();
-    const gone = before.members.filter(({ hostId: host }) => {
-      return !isUp(host) && after.members.every((member) => member.hostId !== host);
-    });
+    const gone = before.members.filter(({ hostId: host }) => after.members.every((member) => member.hostId !== host));
     const entries = gone.flatMap(({ hostId: host, peerId, addresses: listed }) => {
       const addresses = listed.filter((address) => addressError(address) === undefined);
       return addresses.length === 0 ? [] : [{ host, peerId, addresses, removedMs: nowMs }];
@@ -63,16 +65,24 @@ export class RemovalNotifier {
     this.#save([...this.#entries, ...entries].slice(-maxEntries));
   }
 
+  onNumber(host: HostId, number: number): void {
+    this.#numbers.set(host, number);
+  }
+
   /** Notifies the hosts that are due, one at a time. `nowMs` is monotonic. */
   tick(nowMs: number): void {
     if (this.#sending !== undefined || this.#entries.length === 0) return;
-    const { members } = this.#options.members();
+    const { members, number } = this.#options.members();
     const oldestMs = this.#nowMs() - retentionMs;
     const waiting = this.#entries.filter(({ host, peerId, removedMs }) => {
-      return removedMs > oldestMs && members.every((member) => member.hostId !== host && member.peerId !== peerId);
+      if (removedMs <= oldestMs || this.#numbers.get(host) === number) return false;
+      return members.every((member) => member.hostId !== host && member.peerId !== peerId);
     });
     if (waiting.length < this.#entries.length) this.#save(waiting);
-    const due = waiting.find(({ peerId }) => (this.#pauses.get(peerId)?.nextMs ?? 0) <= nowMs);
+    // A host that is still connected would get two connections with the same key.
+    const due = waiting.find(
+      ({ host, peerId }) => (this.#pauses.get(peerId)?.nextMs ?? 0) <= nowMs && !this.#options.isUp(host),
+    );
     if (due === undefined) return;
     this.#sending = this.#notify(due, nowMs).finally(() => {
       this.#sending = undefined;

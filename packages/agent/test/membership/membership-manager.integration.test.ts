@@ -14,6 +14,8 @@ type Three = readonly [RunningHost, RunningHost, RunningHost];
 const three = (hosts: readonly RunningHost[]) => hosts as unknown as Three;
 const change = ({ stateDir }: RunningHost, update: Parameters<typeof changeMembers>[2]) =>
   changeMembers(stateDir, Date.now(), update);
+const pendingNotices = ({ stateDir }: RunningHost) =>
+  JSON.parse(readFileSync(join(stateDir, "farewells.json"), "utf8"));
 
 describe("a newer member list", () => {
   it("signed by a command is picked up by the local agent and then by all members", async () => {
@@ -131,9 +133,35 @@ describe("a removed host", () => {
     await expect.poll(() => again.manager.isRemoved, soon).toBe(true);
     expect(again.log.some(({ code }) => code === "FLEET_REMOVED")).toBe(true);
     await expect.poll(() => h1.log.some(({ code }) => code === "FLEET_FAREWELL"), soon).toBe(true);
-    expect(JSON.parse(readFileSync(join(h1.stateDir, "farewells.json"), "utf8"))).toEqual([]);
+    expect(pendingNotices(h1)).toEqual([]);
     expect(existsSync(join(h2.stateDir, "farewells.json"))).toBe(false);
     expect(upOf(h1)).toBe(1);
+  });
+
+  it("is notified again if it was connected, but has missed the list", async () => {
+    await using fixture = new MembershipFixture();
+    const [h1, h2] = (await fixture.startFleet(2)) as [RunningHost, RunningHost];
+    h1.network.broadcastNotice = () => {};
+    h1.network.sendNotice = () => ({ kind: "queued" });
+    await change(h1, (body) => withoutMember(body, "h2"));
+    await expect.poll(() => h2.manager.isRemoved, soon).toBe(true);
+    await expect.poll(() => pendingNotices(h1), soon).toEqual([]);
+  });
+
+  it.for([
+    ["without", 2],
+    ["with", 3],
+  ] as const)("%s the fleet key is not called again by any signer once it has the list", async ([, signers]) => {
+    await using fixture = new MembershipFixture();
+    const hosts = await fixture.startFleet(3);
+    const [h1, h2, h3] = three(hosts);
+    for (const { stateDir } of hosts.slice(1, signers))
+      copyFileSync(join(h1.stateDir, fleetKeyFile), join(stateDir, fleetKeyFile));
+    // On a busy machine, the signers could disconnect before the confirmation has arrived.
+    for (const { network } of [h1, h2]) network.replaceMembers = () => {};
+    await change(h1, (body) => withoutMember(body, "h3"));
+    await expect.poll(() => [h2.manager.members.number, h3.manager.isRemoved], soon).toEqual([4, true]);
+    await expect.poll(() => [h1, h2].map(pendingNotices), soon).toEqual([[], []]);
   });
 });
 

@@ -1,7 +1,7 @@
 /**
- * Delivers the member list to a host that was removed while it was unreachable. Members refuse that host's connections,
- * so the signer dials it from a temporary node. As with any member list, the host trusts only the signature. On the
- * wire, the notice is `farewell` and its acknowledgment `heard`.
+ * Delivers the member list to a removed host that has not confirmed it. Members refuse that host's connections, so the
+ * signer dials it from a temporary node. As with any member list, the host trusts only the signature. On the wire, the
+ * notice is `farewell` and its acknowledgment `heard`.
  */
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Connection, Libp2p, Stream } from "@libp2p/interface";

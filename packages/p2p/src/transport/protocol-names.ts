@@ -115,7 +115,7 @@ export class ProtocolNames {
     return `/${this.#root}/pings/1`;
   }
 
-  /** The protocol that notifies a host that was removed while it was unreachable. */
+  /** The protocol that notifies a removed host which has not confirmed its removal. */
   get removal(): string {
     return `/${this.#root}/farewell/1`;
   }
