@@ -128,7 +128,7 @@ export const maintenanceSteps: readonly StepKind[] = [
     effect: (at) => followPlan(at, true),
   },
   {
-    line: "maintain --timeout 20s -- true",
+    line: "maintain --timeout 20s --step-timeout 3m -- true",
     weight: 1,
     hasDryRun: true,
     applies: (at) =>

@@ -11,6 +11,7 @@ const mayDegrade = (at: Situation) =>
   !at.model.hasShare && at.model.isCalm && at.model.guests.size > 0 && isPoolHost(at);
 const has = (kind: ReplicaFault["kind"]) => (at: Situation) =>
   at.model.replicaFault?.kind === kind && at.model.replicaFault.host === at.host && isPoolHost(at);
+const faultCodes = ["ONE_REPLICA", "REPLICA_SUSPENDED"];
 const forEachPool = (script: string) => `for pool in ${poolNames.join(" ")}; do ${script}; done`;
 
 function fault(
@@ -23,14 +24,16 @@ function fault(
     weight: 3,
     applies: mayDegrade,
     async procedure(at) {
-      await strike(at);
-      at.model.replicaFault = { kind, ...(at.host && { host: at.host }) };
       const isReported = async () => {
         const { replication = [], findings = [] } = await at.site.status(at.terminal);
-        const hasVolumes = [...at.model.images.keys()].some((image) => image.startsWith("/dev/drbd"));
-        return !hasVolumes || replication.length + findings.filter(({ code }) => code.includes("REPLICA")).length > 0;
+        return replication.length + findings.filter(({ code }) => faultCodes.includes(code)).length > 0;
       };
-      at.expect(`status reports the ${kind}`, isReported);
+      // The report of the previous fault lasts a little longer than that fault, and must not pass for this one's.
+      await until("status reports no fault of a replica", async () => !(await isReported()), at.site.timeoutMs, 1_000);
+      await strike(at);
+      at.model.replicaFault = { kind, ...(at.host && { host: at.host }) };
+      const hasVolumes = () => [...at.model.images.keys()].some((image) => image.startsWith("/dev/drbd"));
+      at.expect(`status reports the ${kind}`, async () => !hasVolumes() || (await isReported()));
     },
   };
 }
