@@ -11,7 +11,6 @@ const mayDegrade = (at: Situation) =>
   !at.model.hasShare && at.model.isCalm && at.model.guests.size > 0 && isPoolHost(at);
 const has = (kind: ReplicaFault["kind"]) => (at: Situation) =>
   at.model.replicaFault?.kind === kind && at.model.replicaFault.host === at.host && isPoolHost(at);
-const faultCodes = ["ONE_REPLICA", "REPLICA_SUSPENDED"];
 const forEachPool = (script: string) => `for pool in ${poolNames.join(" ")}; do ${script}; done`;
 
 function fault(
@@ -24,15 +23,17 @@ function fault(
     weight: 3,
     applies: mayDegrade,
     async procedure(at) {
-      const isReported = async () => {
-        const { replication = [], findings = [] } = await at.site.status(at.terminal);
-        return replication.length + findings.filter(({ code }) => faultCodes.includes(code)).length > 0;
-      };
+      const isReported = async () =>
+        (await at.site.status(at.terminal)).findings?.some(({ code }) => code === "ONE_REPLICA") === true;
       // The report of the previous fault lasts a little longer than that fault, and must not pass for this one's.
       await until("status reports no fault of a replica", async () => !(await isReported()), at.site.timeoutMs, 1_000);
       await strike(at);
       at.model.replicaFault = { kind, ...(at.host && { host: at.host }) };
-      const hasVolumes = () => [...at.model.images.keys()].some((image) => image.startsWith("/dev/drbd"));
+      const hasVolumes = () =>
+        [...at.model.guests.values()].some(
+          ({ isUnpromised, terms }) =>
+            !isUnpromised && [...terms.disks.values()].some(({ files }) => files[0]?.startsWith("/dev/drbd")),
+        );
       at.expect(`status reports the ${kind}`, async () => !hasVolumes() || (await isReported()));
     },
   };
