@@ -1,4 +1,4 @@
-import { statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 
 /** Polling is cheaper than a kernel watch and works on every file system. It also detects this process's own writes. */
 export class FileWatch {
@@ -19,5 +19,8 @@ export class FileWatch {
 
 function stampOf(path: string): string {
   const found = statSync(path, { throwIfNoEntry: false, bigint: true });
-  return found === undefined ? "absent" : `${found.ino} ${found.size} ${found.mtimeNs}`;
+  if (found === undefined) return "absent";
+  // A directory keeps its inode, and a file can be created and renamed in it within one tick of the timestamps.
+  const names = found.isDirectory() ? readdirSync(path) : [];
+  return `${found.ino} ${found.size} ${found.mtimeNs} ${names.join(" ")}`;
 }
