@@ -102,6 +102,9 @@ export class Oracle {
   }
 
   async #checkData(guest: Guest, process: Process): Promise<void> {
+    const { hasShare, fault } = this.#model;
+    // DRBD suspends reads and writes on a host that is cut off, even before the lease expires and the guest pauses.
+    if (!hasShare && fault?.kind === "cut off" && fault.host === process.host) return;
     const targets = [...process.disks.keys()].filter((target) => guest.terms.disks.has(target));
     const numbers = new Map(targets.map((target) => [target, this.#nextWrite++]));
     if (this.#nextWrite >= templateWrite) throw new Error("the sequence is too long for its disks");
