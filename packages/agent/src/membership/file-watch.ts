@@ -21,6 +21,14 @@ function stampOf(path: string): string {
   const found = statSync(path, { throwIfNoEntry: false, bigint: true });
   if (found === undefined) return "absent";
   // A directory keeps its inode, and a file can be created and renamed in it within one tick of the timestamps.
-  const names = found.isDirectory() ? readdirSync(path) : [];
-  return `${found.ino} ${found.size} ${found.mtimeNs} ${names.join(" ")}`;
+  return `${found.ino} ${found.size} ${found.mtimeNs} ${found.isDirectory() ? namesIn(path) : ""}`;
+}
+
+/** An error in a tick would end the agent. The stamp changes again once the directory can be listed. */
+function namesIn(directory: string): string {
+  try {
+    return readdirSync(directory).join(" ");
+  } catch {
+    return "/unreadable";
+  }
 }
