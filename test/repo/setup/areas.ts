@@ -55,6 +55,7 @@ export const areas: Readonly<Record<string, Area>> = {
     suites: ["integration", "firewall"],
     gate: [
       "packages/agent/test/membership/joining.integration.test.ts",
+      "packages/agent/test/membership/membership-manager.integration.test.ts",
       "packages/p2p/test/hostile-peers.integration.test.ts",
     ],
   },
