@@ -57,6 +57,7 @@ export const areas: Readonly<Record<string, Area>> = {
       "packages/agent/test/membership/joining.integration.test.ts",
       "packages/agent/test/membership/membership-manager.integration.test.ts",
       "packages/p2p/test/hostile-peers.integration.test.ts",
+      "test/fleet/operations/member-changes.integration.test.ts",
     ],
   },
   policy: {

@@ -3,6 +3,7 @@ import { addConfirmOption, type ConfirmOptions } from "../core/confirm.ts";
 import { addOutputOptions, outputChoice } from "../core/options.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
+import { awaitMemberList } from "../membership/await-member-list.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "../membership/fleet-options.ts";
 import { defineKeyCopies } from "../membership/key-commands.ts";
 import { removeMember } from "../membership/member-commands.ts";
@@ -116,6 +117,7 @@ async function rotate(options: RotateOptions, session: Session): Promise<void> {
   session.note(`Fleet ${fleet} has a new key, ${fingerprint}. Open tokens are revoked.`);
   session.note("Copies of the old key are obsolete: export new ones with `berth fleet key export FILE`.");
   await resignPolicy(stateDir, session);
+  await awaitMemberList(options, session);
   const outcome = { act: "keys rotate", target: `fleet/${fleet}`, outcome: "done", details: { fingerprint } } as const;
   await printOutcomes([outcome], options, session);
 }
