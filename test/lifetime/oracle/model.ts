@@ -62,6 +62,8 @@ export interface HostFault {
   readonly kind: "dead" | "cut off" | "without agent" | "removed";
   /** The host may have a long lease, which only `confirm-dead` ends. */
   readonly wasHeld?: boolean;
+  /** The host was cordoned while it was away, so its peers keep that order for it. */
+  readonly hasStoredCordon?: boolean;
 }
 
 /** What keeps the replicas of DRBD volumes apart. Except with a broken link, those on `host` are the deficient ones. */

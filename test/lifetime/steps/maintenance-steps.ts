@@ -110,7 +110,10 @@ export const maintenanceSteps: readonly StepKind[] = [
     line: "cordon {host} --anyway",
     weight: 0.7,
     applies: isHypervisor,
-    effect: ({ model, host }) => model.cordoned.add(host),
+    effect({ model, host }) {
+      model.cordoned.add(host);
+      if (model.fault?.host === host) model.fault = { ...model.fault, hasStoredCordon: true };
+    },
   },
   {
     line: "uncordon {host}",

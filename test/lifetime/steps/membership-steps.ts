@@ -35,6 +35,7 @@ async function reinstall(at: Context, host: string, isMember: boolean): Promise<
   const isWitness = !at.model.hypervisors.includes(host);
   wipe(at, host);
   at.model.backups.delete(host);
+  at.model.cordoned.delete(host);
   await at.site.boot(host, ...(isWitness ? [`${join} --witness`] : [join, `fleet key import ${at.site.keyFile}`]));
 }
 
@@ -47,6 +48,8 @@ async function backUp({ site, model }: Context): Promise<undefined> {
 
 async function restore(at: Context, host: string): Promise<void> {
   wipe(at, host);
+  // The restored host has its former key, so it receives the orders that were stored for it.
+  if (!at.model.fault?.hasStoredCordon) at.model.cordoned.delete(host);
   await at.site.boot(host, `fleet restore ${at.model.backups.get(host)}`);
 }
 
