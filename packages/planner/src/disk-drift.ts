@@ -39,6 +39,13 @@ interface KeptImage {
   readonly hasMoved: boolean;
 }
 
+interface Match {
+  readonly target: string;
+  /** The disk as policy states it. */
+  readonly disk: XmlElement;
+  readonly image: KeptImage | undefined;
+}
+
 /** `before` is the policy as last applied. Without it no policy change can be detected, and every image is kept. */
 export function keptImages(wanted: XmlElement, before: XmlElement | undefined, inactive: XmlElement): KeptImages {
   const current = new Map(writableDisks(inactive));
@@ -50,8 +57,13 @@ export function keptImages(wanted: XmlElement, before: XmlElement | undefined, i
     !current.has(target) &&
     !kept.has(target) &&
     leftDisks(inactive).some((left) => left.target === target && left.source === describeSource(disk));
-  for (const [target, disk] of disksByTarget(wanted)) {
+  const matches = [...disksByTarget(wanted)].map(([target, disk]) => {
     const image = keptImage(disk, target, earlier, current);
+    return { target, disk, image };
+  });
+  for (const match of matches) {
+    const { target, disk } = match;
+    const image = isFormerImage(match, matches, current) ? undefined : match.image;
     if (image === undefined && isLeft(disk, target))
       drift.push({
         what: `${target} is not attached, because \`berth set --pool\` has moved it away from ${describeSource(disk)}`,
@@ -122,6 +134,18 @@ function keptImage(
   }
   if (!sameSource(stated, current)) return { current, hasMoved: true };
   return sameImage(stated, wanted) ? { current, hasMoved: false } : undefined;
+}
+
+/**
+ * Whether policy attaches the image that a disk has left as a further disk, as after a restore. If the policy in between
+ * was never applied, that looks like a change of the disk's target, except that another disk keeps the current image.
+ */
+function isFormerImage(match: Match, matches: readonly Match[], disks: ReadonlyMap<string, XmlElement>): boolean {
+  const current = match.image?.current;
+  if (current === undefined) return false;
+  const keepsIt = ({ target, disk, image }: Match) =>
+    sameImageName(disk, current) || (image?.current === current && disks.get(target) === current);
+  return !keepsIt(match) && matches.some(keepsIt);
 }
 
 /** No policy moves such a disk, because an earlier one names the disk that it has left. */

@@ -1,4 +1,12 @@
-import { diskDevice, newElement, volumeName, writeXml } from "@berth/domain-xml";
+import {
+  describeSource,
+  diskDevice,
+  disksByTarget,
+  newElement,
+  volumeName,
+  writeXml,
+  type XmlElement,
+} from "@berth/domain-xml";
 import { expect, test } from "vitest";
 import { keptImages } from "../src/disk-drift.ts";
 
@@ -22,4 +30,28 @@ test.each([
   const detached = newElement("domain", {}, [newElement("metadata", {}, [list]), newElement("devices")]);
   const { inPolicy, drift } = keptImages(on("old"), detached, detached);
   expect([writeXml(inPolicy(on("old"))).includes("old.qcow2"), drift.length === 0]).toEqual([isAttached, isAttached]);
+});
+
+const moved = volumeName("db", "vda", "0123abcd", true);
+const withDisks = (names: Record<string, string>) =>
+  newElement("domain", {}, [
+    newElement(
+      "devices",
+      {},
+      Object.entries(names).map(([target, name]) => diskDevice(target, `/srv/${name}.qcow2`, "qcow2")),
+    ),
+  ]);
+
+test.each([
+  ["a restored volume", moved, { vda: moved, vdb: "old" }, { vda: moved, vdb: "old" }],
+  ["a restored volume on another bus", moved, { sda: moved, vdb: "old" }, { sda: moved, vdb: "old" }],
+  ["a restored volume that policy does not name", moved, { vda: "other", vdb: "old" }, { vda: moved, vdb: "old" }],
+  ["a copy", "copy", { vda: "copy", vdb: "old" }, { vda: "copy", vdb: "old" }],
+  ["a copy whose disk only changes its target", "copy", { vdb: "old" }, { vdb: "copy" }],
+  ["a copy whose target gets another disk", "copy", { vda: "other", vdb: "old" }, { vda: "other", vdb: "copy" }],
+])("a guest that has left its disk for %s gets each image once", (_, current, wanted, expected) => {
+  const { inPolicy } = keptImages(withDisks(wanted), on("old"), on(current));
+  const sources = (domain: XmlElement) =>
+    [...disksByTarget(domain)].map(([target, disk]) => [target, describeSource(disk)]);
+  expect(sources(inPolicy(withDisks(wanted)))).toEqual(sources(withDisks(expected)));
 });
