@@ -141,7 +141,8 @@ export const diskSteps: readonly StepKind[] = [
     line: "attach {guest} --disk (spare image)",
     weight: 4,
     applies: (at) => hasFreeTarget(at) && at.model.busy.size === 0 && newestSpare(at) !== "",
-    mayRefuse: / uses /,
+    // After the rollback of a move or a restore, policy names the former image again, although the guest has left it.
+    mayRefuse: / uses | is already the disk /,
     more: newestSpare,
     job(at) {
       const path = newestSpare(at);
