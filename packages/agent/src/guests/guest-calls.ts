@@ -137,6 +137,8 @@ const taskPlan = z.object({
   epoch,
   /** The definition of a clone, or the `<disk>` of a new volume. */
   xml: text.optional(),
+  /** The targets that have left an existing image by a move or a restore, and so never get it again. */
+  formerTargets: z.array(text).optional(),
   /** The image of a new disk boots only with UEFI. */
   needsUefi: z.boolean().optional(),
   /** The guest runs, and must be stopped for the task. */

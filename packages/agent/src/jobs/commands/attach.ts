@@ -116,12 +116,13 @@ async function disk(
   known: KnownDevices,
   device: Extract<Device, { kind: "disk" | "image" }>,
   id: string,
+  avoided: readonly string[] = [],
 ): Promise<Attachment> {
   // A disk that the guest has ignored to release gets its promise back.
   const kept = known.running?.disks.find(
     ({ target, source }) => device.kind === "image" && source === device.path && known.unreleased.has(target),
   );
-  const key = kept?.target ?? freeTarget("vd", known);
+  const key = kept?.target ?? freeTarget("vd", known, avoided);
   if (device.kind === "disk" && device.pool !== undefined) await poolHost(device.pool, guest.fleet, guest.host);
   const task = await planTask(
     guest,
@@ -129,6 +130,9 @@ async function disk(
       ? { kind: "create-disk", target: key, bytes: device.size_mib * 1024 ** 2, pool: device.pool, id }
       : { kind: "use-disk", target: key, path: device.path },
   );
+  // The planner takes an image at a target that has left it for a rollback, and does not attach it.
+  if (kept === undefined && task.plan.formerTargets?.includes(key))
+    return disk(guest, known, device, id, [...avoided, key]);
   const [path = ""] = task.step.paths ?? [];
   const twin = known.disks.find(({ source }) => source === path);
   if (twin !== undefined && kept === undefined)
@@ -148,9 +152,10 @@ async function disk(
 }
 
 /** Follows the last target in use, because libvirt boots from the lowest. `vdz` is the cloud-init seed. */
-function freeTarget(prefix: string, { disks }: KnownDevices): string {
+function freeTarget(prefix: string, { disks }: KnownDevices, avoided: readonly string[] = []): string {
   const targets = [..."abcdefghijklmnopqrstuvwxy"].map((letter) => prefix + letter);
-  const free = targets[Math.max(-1, ...disks.map(({ target }) => targets.indexOf(target))) + 1];
+  const used = [...disks.map(({ target }) => target), ...avoided];
+  const free = targets[Math.max(-1, ...used.map((target) => targets.indexOf(target))) + 1];
   if (free !== undefined) return free;
   throw new AgentError("REFUSED", `no target after ${targets.at(-1)} is free`, {
     remedy: "Add the device with `berth policy edit`.",

@@ -1,4 +1,5 @@
 import { dirname } from "node:path";
+import { leftDisks } from "@berth/domain-xml";
 import { formatBytes } from "@berth/model";
 import { baselineFormat } from "@berth/planner";
 import { imageFiles, inspectImage } from "@berth/storage";
@@ -61,12 +62,13 @@ export async function createDisk(subject: DiskGuest, task: TaskOf<"create-disk">
   };
 }
 
-export async function useDisk({ deps, guest }: DiskGuest, { path }: TaskOf<"use-disk">): Promise<PlannedTask> {
+export async function useDisk({ deps, guest, next }: DiskGuest, { path }: TaskOf<"use-disk">): Promise<PlannedTask> {
   const isBase = deps.records.get(guest)?.disks.some(({ backing }) => backing.includes(path));
   const user = isBase ? guest : (await fleetImageUsers(deps, guest, [path])).get(path);
   if (user !== undefined) throw refusal(`${user} uses ${path}, and writes to it would corrupt its data`);
   if (path.endsWith(".qcow2")) await imageFiles.sizes({ path, format: "qcow2" });
-  return { sentences: [], paths: [path], run: async () => {} };
+  const formerTargets = leftDisks(next).flatMap(({ target, source }) => (source === path ? target : []));
+  return { sentences: [], paths: [path], formerTargets, run: async () => {} };
 }
 
 /** A new image goes beside the guest's first one, so that the same hosts can reach it. */
