@@ -26,8 +26,8 @@ export class Life {
   readonly #report: Report;
   readonly #oracle: Oracle;
   readonly #goals = new Map<string, () => boolean | Promise<boolean>>();
-  /** What each open job does to the model if it succeeds. */
-  readonly #openJobs = new Map<string, () => unknown>();
+  /** What each open job does to the model when it ends. */
+  readonly #openJobs = new Map<string, (isDone: boolean) => void>();
   /** When each outstanding change was first seen. */
   #outstanding = new Map<string, number>();
   readonly #watch: NodeJS.Timeout;
@@ -105,7 +105,11 @@ export class Life {
     const output = `${exit?.output ?? ""}${job?.error?.message ?? ""}`;
     if (exit?.code === "crashed" || exit?.code === 500) this.#report("crash", output);
     if (job !== undefined && isOpen(job)) {
-      this.#openJobs.set(job.id, apply);
+      this.#openJobs.set(job.id, (isDone) => {
+        if (isDone) apply();
+        // A job that is undone may already have shut its guest down, as its plan said.
+        else if (plan.includes(`${job.guest} is then shut down`)) model.guest(job.guest).mayRestart = true;
+      });
       for (const name of [job.guest, ...job.guests]) model.busy.add(name);
       return { outcome: "waits", output, plan };
     }
@@ -193,13 +197,13 @@ export class Life {
     if (this.#openJobs.size === 0) return [];
     const lists = model.availableHypervisors.map((host) => this.#site.list<JobItem>(host, "jobs").catch(() => []));
     const jobs = (await Promise.all(lists)).flat();
-    for (const [id, apply] of this.#openJobs) {
+    for (const [id, end] of this.#openJobs) {
       const job = jobs.find((each) => each.id === id && !isOpen(each));
       if (job === undefined) continue;
       this.#site.log(`The job "${job.command}" is ${job.state}. ${job.error?.message ?? ""}`);
       this.#openJobs.delete(id);
       for (const name of [job.guest, ...job.guests]) model.busy.delete(name);
-      if (job.state === "done") apply();
+      end(job.state === "done");
     }
     const mayWait = model.fault || !model.isStorageSound || model.isShutDown || model.held.size > 0;
     return [...this.#openJobs.keys()].flatMap((id) => {
