@@ -89,3 +89,23 @@ test("a running guest gets a new disk, and one that a guest on another host gave
   await run(`attach taker --disk ${nasPath}/data.qcow2`);
   expect(await h2.sh("virsh domblklist taker")).toMatch(/vdb .*vdc .*data\.qcow2/s);
 });
+
+test("a stopped guest keeps its snapshots through a rename, and can be changed before its next start", async () => {
+  await run("clone db draft --host h1");
+  await runs("draft");
+  await run("stop draft");
+  await run("snapshot create draft first");
+  await sh("qemu-io -c 'write -P 5 0 1M' draft.qcow2");
+  await run("policy pull /run/site");
+  await sh(`cd /run/site; sed -i 's/"draft"/"final"/; s/>draft</>final</' $(grep -rl draft .)`);
+  await sh(`cd /run/site; sed -i '/"final"/,/;/ s/"create"/"down"/' $(grep -rl final .)`);
+  await run("policy push /run/site --force --yes --wait");
+  await expect.poll(() => run("snapshot list final").catch(String), soon).toContain("first");
+  await run("clone final copy --host h1");
+  await runs("copy");
+  expect(await contents("copy")).toBe("05 00");
+  expect(await sh("virsh list --all --name")).not.toContain("draft");
+  expect(await sh("virsh domstate final")).toBe("shut off");
+  await run("snapshot revert final first --yes");
+  expect(await contentsOf("draft.qcow2")).toBe("01 00");
+});

@@ -91,6 +91,11 @@ export class StartPreparer {
     return promiseOf(this.#sequence.prepare(guest, required, () => taskOf(start)));
   }
 
+  /** @returns why a guest that is off at its home cannot get its definition back */
+  redefine(guest: GuestId): Promise<string | undefined> {
+    return promiseOf(this.#sequence.redefine(guest));
+  }
+
   onStarted(guest: GuestId): Promise<void> {
     return promiseOf(this.#sequence.onStarted(guest));
   }

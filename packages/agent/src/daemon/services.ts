@@ -273,10 +273,23 @@ function withGuests(base: ReturnType<typeof withFleet>) {
   const { readiness } = readinessService;
   const stores = new StoreProber(deps, (promise) => requirements.applies(promise));
   const moves = new MigrationService({ ...deps, readiness });
-  const guests = new HostGuests({ ...deps, moves, preparer: new StartPreparer({ ...deps, passes }) });
+  const preparer = new StartPreparer({ ...deps, passes });
+  const guests = new HostGuests({ ...deps, moves, preparer });
   const reconciler = new Reconciler({ ...deps, policyService, passes });
   const rollout = new RolloutController({ ...deps, policyService });
-  return { ...deps, managed, moves, guests, policyService, reconciler, rollout, readiness, readinessService, stores };
+  return {
+    ...deps,
+    managed,
+    moves,
+    preparer,
+    guests,
+    policyService,
+    reconciler,
+    rollout,
+    readiness,
+    readinessService,
+    stores,
+  };
 }
 
 function withStatus(base: ReturnType<typeof withGuests>) {

@@ -155,6 +155,11 @@ export class HomeRecorder {
     return this.isKeptOff(guest) && !isClaimed && !this.#ports.isActive(guest);
   }
 
+  /** Whether policy promises the guest, which is off, and this host has its newest state. */
+  isOffAtHome(guest: GuestId): boolean {
+    return this.#offState(guest) === "stopped" && this.isOff(guest);
+  }
+
   *#recordRestore(guest: GuestId, epochFloor: number): Task {
     const ports = this.#ports;
     const [held, inactive] = [ports.records.get(guest), yield* ports.definition(guest, "inactive")];

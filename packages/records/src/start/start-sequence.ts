@@ -5,9 +5,11 @@ import { parseXml, withDomainName, withOverlay, writeXml } from "@berth/domain-x
 import { operands } from "@berth/model";
 import type { DiskPorts } from "../ports.ts";
 import type { RecordStore } from "../record-store.ts";
+import type { HomeRecorder } from "../recorder/home-recorder.ts";
 import { Refusal } from "../refusal.ts";
 import type { StoredRecord } from "../state-record.ts";
-import type { Task } from "../task.ts";
+import { immediately, type Task, TaskQueues } from "../task.ts";
+import { uuidIn } from "../written-disks.ts";
 import { isBarrier } from "./chain-check.ts";
 import { canInstall, hasOriginal } from "./firmware.ts";
 import type { FormerFirmware } from "./former-firmware.ts";
@@ -20,7 +22,7 @@ export interface StartSequencePorts extends Pick<DiskPorts, "installFirmware"> {
   readonly recorder: {
     recordStart(guest: GuestId): Task;
     awaitRecordings(guest: GuestId): Task;
-    readonly home: { record(guest: GuestId): Task };
+    readonly home: Pick<HomeRecorder, "record" | "isOffAtHome">;
     readonly history: { restore(record: StoredRecord): Task };
   };
   readonly formerFirmware?: FormerFirmware;
@@ -47,6 +49,8 @@ export interface StartSequencePorts extends Pick<DiskPorts, "installFirmware"> {
 
 export class StartSequence {
   readonly #ports: StartSequencePorts;
+  /** A start waits here for `redefine`, which could otherwise replace the definition that the start has converged. */
+  readonly #redefinitions = new TaskQueues<GuestId>();
 
   constructor(ports: StartSequencePorts) {
     this.#ports = ports;
@@ -70,7 +74,46 @@ export class StartSequence {
     this.#ports.formerFirmware?.onStarted(guest);
   }
 
+  /**
+   * Defines a guest that is off at this host, its home, as its next start would, unless it has a domain. It has none if
+   * policy has renamed it, or promises it again after a deletion that kept its disks.
+   *
+   * @returns the obstacle, if the guest stays undefined because this host lacks the state it last wrote
+   */
+  redefine(guest: GuestId): Task<string | undefined> {
+    return this.#redefinitions.inTurn(guest, this.#redefine(guest));
+  }
+
+  *#redefine(guest: GuestId): Task<string | undefined> {
+    const ports = this.#ports;
+    const { startCheck, recorder } = ports;
+    const isDue = () => startCheck.recordOf(guest) !== undefined && recorder.home.isOffAtHome(guest);
+    if (!isDue() || (yield* this.#hasOwnDomain(guest))) return undefined;
+    yield* this.#renameLeftovers(guest);
+    yield* recorder.home.record(guest);
+    if (yield* this.#hasOwnDomain(guest)) return undefined;
+    // The home records whichever images the definition names, so other images would become the guest's state.
+    const obstacle = (yield* startCheck.dataObstacles([guest])).get(guest);
+    const record = startCheck.recordOf(guest);
+    if (obstacle !== undefined || record === undefined || !isDue()) return obstacle?.why;
+    for (const domain of startCheck.leftovers(guest).superseded) yield* ports.removeDefinition(domain);
+    yield* this.#define(record);
+    yield* recorder.home.record(guest);
+    return undefined;
+  }
+
+  /** An earlier guest may have left a domain under the name that this one has been given. */
+  *#hasOwnDomain(guest: GuestId): Task<boolean> {
+    const xml = yield* this.#ports.definitionOf(guest);
+    const { superseded } = this.#ports.startCheck.leftovers(guest);
+    return xml !== undefined && !superseded.some(({ name, uuid }) => name === guest && uuid === uuidIn(xml));
+  }
+
   *#start(guest: GuestId, required: StateVersion | undefined, acquire: Acquire, start: () => Task): Task {
+    yield* this.#redefinitions.inTurn(
+      guest,
+      immediately(() => {}),
+    );
     yield* this.#prepare(guest, required, this.#ports.replicas.guard(guest, acquire));
     const { formerFirmware } = this.#ports;
     if (formerFirmware !== undefined) yield* formerFirmware.beforeStart(guest);
@@ -81,8 +124,7 @@ export class StartSequence {
     const ports = this.#ports;
     const { startCheck } = ports;
     if (ports.isManaged(guest)) return;
-    for (const domain of startCheck.leftovers(guest).superseded)
-      if (domain.name !== guest) yield* this.#rename(domain, guest);
+    yield* this.#renameLeftovers(guest);
     if (startCheck.homeOf(guest) !== undefined) {
       yield* ports.recorder.home.record(guest);
       yield* startCheck.awaitHome(guest);
@@ -109,6 +151,11 @@ export class StartSequence {
       startCheck.enforce(guest, yield* startCheck.checkData(guest, required, converged, acquire));
     }
     if (ports.runsLocally(guest)) yield* this.#checkChain(guest, acquire);
+  }
+
+  *#renameLeftovers(guest: GuestId): Task {
+    for (const domain of this.#ports.startCheck.leftovers(guest).superseded)
+      if (domain.name !== guest) yield* this.#rename(domain, guest);
   }
 
   /**

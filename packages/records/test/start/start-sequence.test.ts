@@ -2,7 +2,8 @@ import { describe, expect, it } from "vitest";
 import type { FoundDisk } from "../../src/disks.ts";
 import { Refusal } from "../../src/refusal.ts";
 import type { StoredRecord } from "../../src/state-record.ts";
-import { disk, tpm } from "./fixtures.ts";
+import { run, sleep } from "../../src/task.ts";
+import { disk, tpm, uuid } from "./fixtures.ts";
 import { definition, missing, onDisk, present, silent, startingHost } from "./starting-host.ts";
 
 const newer = { epoch: 1, serial: 2, host: "h1" };
@@ -375,4 +376,60 @@ it("does not take another host's local disk for its own after it has marked a re
   world.records.set("db1", { ...marked, applied: true });
   start();
   expect(seen.steps.at(-1)).toBe("start /vm/db");
+});
+
+describe("a guest that is off at its home without a domain", () => {
+  const history = { packed: "x", revertsTo: [] };
+  const undefinedHost = (extension = {}) => {
+    const host = startingHost(onDisk({ host: "h2", applied: true, extension: { history, ...extension } }));
+    host.world.wanted = "down";
+    const redefine = () => host.finish(host.sequence.redefine("db1"));
+    const changes = () => host.seen.steps.filter((step) => step !== "record at home");
+    return { ...host, redefine, changes };
+  };
+
+  it("gets its recorded definition and snapshots once", () => {
+    const { redefine, changes } = undefinedHost();
+    expect([redefine(), redefine()]).toEqual([undefined, undefined]);
+    expect(changes()).toEqual(["define /vm/db", "restore history"]);
+  });
+
+  it("stays undefined if another image has replaced its disk", () => {
+    const { redefine, changes, world } = undefinedHost();
+    world.files.set("/vm/db", present("other"));
+    expect(redefine()).toContain("/vm/db is not the disk that it last wrote");
+    expect(changes()).toEqual([]);
+  });
+
+  it("stays undefined if policy removes it while its disks are checked", () => {
+    const { redefine, changes, world } = undefinedHost();
+    world.onInspect = () => Object.assign(world, { wanted: "removed" });
+    redefine();
+    expect(changes()).toEqual([]);
+  });
+
+  it("takes the definition that it has under its former name", () => {
+    const { redefine, changes, world } = undefinedHost({ formerNames: ["old"] });
+    world.inactive = [{ name: "old", uuid }];
+    world.otherDefinitions.set("old", definition("/vm/edited").replace("db1", "old"));
+    redefine();
+    expect(changes()).toEqual(["undefine old", "define /vm/edited", "restore history"]);
+  });
+
+  it("replaces the domain that an earlier guest has left under its name", () => {
+    const { redefine, changes, world } = undefinedHost({ formerUuids: ["earlier"] });
+    world.uuid = uuid;
+    world.inactive = [{ name: "db1", uuid: "earlier" }];
+    world.defined = definition("/vm/earlier").replace("</name>", "</name><uuid>earlier</uuid>");
+    redefine();
+    expect(changes()).toEqual(["undefine db1", "define /vm/db", "restore history"]);
+  });
+
+  it("is not started until it is defined", () => {
+    const { world, seen, sequence, timers, start } = undefinedHost();
+    world.recordAtHome = () => sleep(timers, 100);
+    run(sequence.redefine("db1"));
+    start();
+    expect(seen.steps.join()).toBe("record at home,define /vm/db,restore history,record at home,converge,start /vm/db");
+  });
 });

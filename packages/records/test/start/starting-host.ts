@@ -60,6 +60,7 @@ export function startingHost(first?: StoredRecord) {
     localState: undefined as string | undefined,
     onInspect: () => {},
     onConverge: () => {},
+    recordAtHome: () => immediately(() => {}),
   };
   const seen = {
     steps: [] as string[],
@@ -141,7 +142,13 @@ export function startingHost(first?: StoredRecord) {
     recorder: {
       recordStart: () => step("record"),
       awaitRecordings: () => immediately(() => {}),
-      home: { record: () => step("record at home") },
+      home: {
+        *record() {
+          yield* world.recordAtHome();
+          yield* step("record at home");
+        },
+        isOffAtHome: () => world.wanted === "down",
+      },
       history: { restore: ({ extension }) => (extension?.history ? step("restore history") : immediately(() => {})) },
     },
     *removeDefinition({ name }) {

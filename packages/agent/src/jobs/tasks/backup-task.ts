@@ -50,6 +50,7 @@ import {
   openIfActive,
   type PlannedTask,
   readTaskDisks,
+  redefine,
   refusal,
   requireImages,
   type TaskControl,
@@ -172,6 +173,7 @@ interface Capture extends Subject, TaskControl {
 
 async function capture(job: Capture) {
   const { deps, guest, promise, folder } = job;
+  await redefine(deps, guest);
   await using running = await openIfActive(deps, guest);
   if ((running !== undefined) !== deps.ownership.owns(guest)) throw new StepDelayed(`${guest} is starting or stopping`);
   const next = await nextDefinition(deps, guest);

@@ -16,7 +16,7 @@ import { keptDisks } from "./kept-disks.ts";
 import { listNativeSnapshots, nativeImagesOf } from "./native-snapshots.ts";
 import { taskText, withPlannedTask } from "./plan-task.ts";
 import { listSnapshots, SnapshotCheck } from "./snapshot-integrity.ts";
-import { guestHosts, inspect, openImages, refusal, type TaskDependencies } from "./task-context.ts";
+import { guestHosts, inspect, openImages, redefine, refusal, type TaskDependencies } from "./task-context.ts";
 
 /** The tasks that a client of release 0.3.0 starts itself, apart from the deletion of disks. */
 const standaloneTasks: readonly GuestTask["kind"][] = [
@@ -29,7 +29,7 @@ const standaloneTasks: readonly GuestTask["kind"][] = [
   "delete-snapshot",
 ];
 
-/** Serves the calls of `guest-calls.ts` that change nothing, and sends all of them for this host's commands. */
+/** Serves the calls of `guest-calls.ts` that change no disk, and sends all of them for this host's commands. */
 export class GuestTasks {
   readonly #deps: TaskDependencies;
   readonly #details: LocalDetails;
@@ -52,6 +52,8 @@ export class GuestTasks {
       snapshots: (_from, { guest }) => this.#snapshots(guest),
       guestDetails: async (_from, { guests, fresh }) => {
         if (!deps.domains.isReachable) throw refusal("its hypervisor does not respond");
+        // A command asks for fresh details before it plans its tasks.
+        if (fresh) for (const guest of guests) await deps.preparer.redefine(guest);
         return { items: await details.read(guests, fresh) };
       },
       hostHas: async (_from, request) => ({ has: await this.#has(request) }),
@@ -100,6 +102,7 @@ export class GuestTasks {
   }
 
   async #snapshots(guest: GuestId): Promise<CallResponse<"snapshots">> {
+    await redefine(this.#deps, guest);
     if (firstDefinition(this.#deps, guest) && (await definedXml(this.#deps, guest)) === undefined) return { items: [] };
     await using images = await openImages(this.#deps, guest);
     const native = nativeImagesOf({ deps: this.#deps, definition: await images.definition() });
@@ -123,6 +126,7 @@ export class GuestTasks {
   }
 
   async #export(guest: GuestId): Promise<CallResponse<"exportGuest">> {
+    await redefine(this.#deps, guest);
     const hypervisor = await this.#deps.hypervisors.of(guest);
     const reader = {
       guestDefinitions: (_uri: string, names: readonly string[]) =>

@@ -21,6 +21,7 @@ import {
   readTaskDisks,
   readTaskGuest,
   recordAtHome,
+  redefine,
   refusal,
   requireImages,
   type TaskControl,
@@ -68,6 +69,7 @@ export async function withPlannedTask<Result>(
   if (task.kind === "restore") return use(await restore({ deps, guest, jobId }, task));
   if (task.kind === "use-restored") return use(useRestored({ deps, guest, jobId }, task));
   requireImages(deps, guest);
+  await redefine(deps, guest);
   await using running = await openIfActive(deps, guest);
   await requireSettled(deps, guest, running !== undefined);
   if (task.kind === "create-snapshot" || task.kind === "revert-snapshot" || task.kind === "delete-snapshot") {

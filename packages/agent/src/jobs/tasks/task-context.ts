@@ -8,6 +8,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { type DiskSource, diskHost, type InspectedDisk, inspectDisks } from "@berth/storage";
 import type { BackupStore } from "../../backups/backup-store.ts";
 import type { DiskExports } from "../../backups/disk-exports.ts";
+import type { StartPreparer } from "../../converge/start-preparer.ts";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
 import type { Service } from "../../core/service.ts";
@@ -33,6 +34,7 @@ export interface TaskDependencies
   readonly records: Pick<StateRecordStore, "get" | "guests">;
   readonly startCheck: Pick<StartCheck, "recordOf" | "dataObstacles" | "reverting">;
   readonly recorder: Pick<StateRecorder, "machine" | "aboutToCommit">;
+  readonly preparer: Pick<StartPreparer, "redefine">;
   readonly backups: BackupStore;
   readonly exports: Omit<DiskExports, keyof Service>;
   readonly metadata: Pick<GuestMetadata, "installHistory" | "removeDefinition">;
@@ -145,6 +147,12 @@ export function isAtHome(
     isRecordCurrent(records.get(guest), view?.requiredRecord) &&
     recorder.machine.home.isKeptOff(guest)
   );
+}
+
+/** Gives a guest that is off at its home the domain that a deletion or a rename has left it without. */
+export async function redefine({ preparer }: TaskDependencies, guest: GuestId): Promise<void> {
+  const why = await preparer.redefine(guest);
+  if (why !== undefined) throw refusal(`the state of ${guest} is not here: ${why}`);
 }
 
 export async function recordAtHome({ recorder }: TaskDependencies, guest: GuestId): Promise<void> {
