@@ -44,6 +44,8 @@ export interface Guest {
   host?: string;
   isRunning: boolean;
   isUnpromised?: boolean;
+  /** Berth builds its definition at its first start, so jobs are refused until then. */
+  isBuilt?: boolean;
   isStopped?: boolean;
   isPinned?: boolean;
   /** It has not run since the fleet was rebuilt, so it may wait for `accept-data`. */
@@ -220,10 +222,11 @@ export class Model {
   explainsRefusal(name: string, text: string): boolean {
     const guest = this.guests.get(name);
     if (guest === undefined) return false;
-    const { isRunning, hasLostHome, isUnproven, hasUnrecordedSnapshot } = guest;
+    const { host, isRunning, isBuilt, hasLostHome, isUnproven, hasUnrecordedSnapshot } = guest;
     return [
       // A guest that waits for a host could start at any moment.
       this.shouldRun(guest) && !isRunning && /berth explain/,
+      isBuilt && host === undefined && /has not run in this fleet yet/,
       hasLostHome && /start the guest once/,
       isUnproven && /berth accept-data/,
       hasUnrecordedSnapshot && /has no snapshot|libvirt does not list/,

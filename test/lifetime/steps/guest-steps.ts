@@ -26,8 +26,10 @@ function newGuest(options: string, weight: number, diskMib = 4): StepKind {
       const login = { user: "berth", keys: existsSync(keyFile) ? [readFileSync(keyFile, "utf8")] : [] };
       return { kind: "new", definition: { name, hostClass, pool, image, cpus: 1, memoryMib: 64, diskMib, ...login } };
     },
-    effect: ({ model, guest, hostClass }) =>
-      model.add(guest, { hostClass, disks: new Map([["vda", { writes: new Set([templateWrite]), files: [] }]]) }),
+    effect({ model, guest, hostClass }) {
+      const disks = new Map([["vda", { writes: new Set([templateWrite]), files: [] }]]);
+      model.add(guest, { hostClass, disks }).isBuilt = true;
+    },
   };
 }
 
