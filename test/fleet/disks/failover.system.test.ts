@@ -86,3 +86,8 @@ test("only the guest whose share is on shared storage has failed over", async ()
   expect(await h2.sh("virsh list --name")).not.toContain("own");
   expect(await h2.run("explain own")).toContain("the data is on h1");
 });
+
+test("a guest that has failed over can be stopped while its former host is still away", async () => {
+  await h2.run("stop db");
+  for (const host of [h2, on("h3")]) expect(await host.sh("virsh list --name")).not.toContain("db");
+});

@@ -221,7 +221,7 @@ function otherCopies(
       // A host that returns from a power cut is reachable a moment before it withdraws its old adverts.
       const connectedMs = reachability.get(origin)?.peer?.stateAgeMs ?? Number.POSITIVE_INFINITY;
       const isOutdated = !isReachable || connectedMs < Math.min(ageMs, firstReportMs);
-      if (isOutdated && isFencedOff(advert, claim, reachability)) return undefined;
+      if (isOutdated && isFencedOff(origin, advert, claim, reachability)) return undefined;
       // A host whose hypervisor is unresponsive advertises the last state it saw. Cloud guests do not depend on it.
       if (
         isReachable &&
@@ -239,15 +239,16 @@ function formerMember(host: HostId, ageMs: number): Pick<Reachability, "isReacha
   return { isReachable: false, silence: `${host} is not a member`, ageMs };
 }
 
-/** A quorum claim of a later epoch is granted only after the old owner is fenced, so the old copy has stopped. */
+/** A later epoch is granted only after the old owner is fenced or has released the guest, so its copy has stopped. */
 function isFencedOff(
+  origin: HostId,
   advert: GuestAdvert,
   claim: KnownClaim | undefined,
   reachability: ReadonlyMap<HostId, Reachability>,
 ): boolean {
   if (advert.mode !== "quorum" || claim === undefined || claim.claim.epoch <= advert.epoch) return false;
   const { owner } = claim.claim;
-  return owner !== null && reachability.get(owner)?.isReachable === true;
+  return owner === null ? advert.owner === origin : reachability.get(owner)?.isReachable === true;
 }
 
 /** Builds the item of a guest without a copy: off if every host has reported, unknown if a report is missing. */
