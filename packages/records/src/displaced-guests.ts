@@ -7,11 +7,12 @@ import { guestWord } from "@berth/model";
 import type { FoundDisk } from "./disks.ts";
 import { knownPlaces } from "./former-disks.ts";
 import type { DiskPorts, PolicyPorts, PromisedDisks } from "./ports.ts";
-import { type DisplacedGuest, rememberedMax } from "./record-extension.ts";
+import { type DisplacedGuest, extended, rememberedMax } from "./record-extension.ts";
 import { type StateRecord, storageOf } from "./state-record.ts";
 import type { Task } from "./task.ts";
 
-type Successor = Pick<StateRecord, "uuid" | "disks" | "firmware">;
+type InspectionPorts = Pick<DiskPorts, "inspectDisks"> & { readonly self: HostId };
+type Successor = Pick<StateRecord, "guest" | "uuid" | "disks" | "firmware">;
 
 /** Returns the displaced guests for the record that follows `last`. */
 export function displacedBy(next: Successor, last: StateRecord | undefined): readonly DisplacedGuest[] {
@@ -20,9 +21,19 @@ export function displacedBy(next: Successor, last: StateRecord | undefined): rea
   // A successor on the same disks is that guest with another UUID.
   const isDisplaced = last !== undefined && last.uuid !== next.uuid && !placesOf(last).every(isUsed);
   return [...(last?.extension?.displaced ?? []), ...(isDisplaced ? [summaryOf(last)] : [])]
-    .filter(({ uuid }) => uuid !== next.uuid)
+    .filter((each) => !hasReturned(each, next))
     .map((each) => ([...each.disks, ...each.firmware].some(isUsed) ? { ...each, intactOn: "no host" as const } : each))
     .filter((_, index, { length }) => index === 0 || index > length - rememberedMax);
+}
+
+/** Equal UUIDs prove nothing, because every guest of a name whose promise states no UUID gets the same one. */
+function hasReturned({ uuid, disks, earlierDisks }: DisplacedGuest, next: Successor): boolean {
+  const [first] = next.disks;
+  // The record that precedes a first run has no disks yet.
+  if (uuid !== next.uuid || first === undefined) return false;
+  const { place } = first.source;
+  const isItsDisk = (known: string) => known === place || (isBuiltDisk(known, next) && isBuiltDisk(place, next));
+  return [...disks, ...earlierDisks].some(isItsDisk) || first.backing.some((image) => disks.includes(image));
 }
 
 function summaryOf(record: StateRecord): DisplacedGuest {
@@ -46,7 +57,7 @@ function placesOf({ disks }: Successor): readonly string[] {
 
 /** Returns the displaced guests, without those whose image files this host finds to be gone. */
 export function* remainingDisplaced(
-  ports: Pick<DiskPorts, "inspectDisks"> & { readonly self: HostId },
+  ports: InspectionPorts,
   { extension }: StateRecord,
 ): Task<readonly DisplacedGuest[]> {
   const remaining: DisplacedGuest[] = [];
@@ -58,6 +69,19 @@ export function* remainingDisplaced(
     if (!areFiles || !(yield* ports.inspectDisks(sources)).every(isGone)) remaining.push(each);
   }
   return remaining;
+}
+
+/** Returns a deleted guest's record as its home would update it, since that host may be lost. */
+export function* withRemainingDisplaced(ports: InspectionPorts, record: StateRecord): Task<StateRecord> {
+  if (record.extension?.off !== "deleted" || record.extension.displaced === undefined) return record;
+  return extended(record, { displaced: yield* remainingDisplaced(ports, record) });
+}
+
+/** Returns the disks of the displaced guests that a new guest with a built disk would be mistaken for. */
+export function* builtPredecessorDisks(ports: InspectionPorts, record: StateRecord): Task<readonly string[]> {
+  const promised = { now: { places: [], isBuilt: true }, before: undefined };
+  const remaining = yield* remainingDisplaced(ports, record);
+  return remaining.filter((each) => describes(promised, each, record)).flatMap(({ disks }) => disks);
 }
 
 /** Returns why the promised guest must stay off here: it is a displaced one, and policy alone does not restore it. */
@@ -75,7 +99,8 @@ export function displacementObstacle(
   if (earlier === undefined) return undefined;
   const { uuid, host, disks, firmware, intactOn } = earlier;
   // Without a stated UUID, a start takes the successor's definition or, after its deletion, blank firmware.
-  const isOwnDefinition = stated !== undefined || (off === "deleted" && firmware.length === 0);
+  const hasNoSuccessor = off === "deleted" || (record.uuid === uuid && record.disks.length === 0);
+  const isOwnDefinition = stated !== undefined || (hasNoSuccessor && firmware.length === 0);
   const { places, isBuilt } = promised.now;
   if (isOwnDefinition && disks.every((disk) => places.includes(disk) || (isBuilt && isBuiltDisk(disk, record)))) {
     if (intactOn === "any host") return undefined;
@@ -89,7 +114,11 @@ export function displacementObstacle(
 }
 
 /** Only the first disk counts, because a successor may be given a kept disk as a further one. */
-function describes({ now, before }: PromisedDisks, earlier: DisplacedGuest, record: StateRecord): boolean {
+function describes(
+  { now, before }: Omit<PromisedDisks, "planned">,
+  earlier: DisplacedGuest,
+  record: StateRecord,
+): boolean {
   const ranOn = record.disks.slice(0, 1).filter(({ source }) => !record.extension?.unopened?.includes(source.place));
   const own = ranOn.flatMap(({ source, backing }) => [source.place, ...backing]);
   // A clone's disk may have the very path that the earlier guest has moved from.
@@ -100,6 +129,6 @@ function describes({ now, before }: PromisedDisks, earlier: DisplacedGuest, reco
   return first === undefined ? !earlier.hasStatedDisks && (before?.places.length ?? 0) > 0 : known.includes(first);
 }
 
-function isBuiltDisk(place: string, { guest }: StateRecord): boolean {
+function isBuiltDisk(place: string, { guest }: Successor): boolean {
   return place.endsWith(`/${guest}.qcow2`);
 }

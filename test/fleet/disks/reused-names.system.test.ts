@@ -133,3 +133,25 @@ test("a new guest does not get the TPM of a deleted one", async () => {
   expect(await sh(`ls ${tpm}`)).not.toContain("earlier");
   expect(await sh(`ls ${tpm}.former-*`)).toContain("earlier");
 });
+
+test("a guest does not return to the disk that it has moved from after two others have had its name", async () => {
+  await run(create("inn", "--host h1 --pool slow --push"));
+  await runs("inn");
+  const beforeMove = await policyNumber();
+  await run("set inn --pool fast");
+  await write("inn", 8);
+  const afterMove = await policyNumber();
+  await run("delete inn --yes");
+  for (const command of ["clone template inn", create("inn", "--host h1 --pool slow --push")]) {
+    await run(command);
+    await runs("inn");
+    await run("delete inn --disks --yes");
+  }
+  await run(`policy rollback --to ${beforeMove} --yes`);
+  await expect.poll(() => run("explain inn"), soon).toContain("another guest has had its name");
+  expect(await sh("virsh list --name")).not.toContain("inn");
+
+  await run(`policy rollback --to ${afterMove} --yes`);
+  await runs("inn");
+  expect(await contents("inn")).toBe("08 00");
+});

@@ -176,10 +176,18 @@ export const guestCalls = {
     z.object({ items: z.array(details) }),
   ],
   hostHas: [z.object({ kind: z.enum(["file", "bridge", "network"]), name: text }), z.object({ has: z.boolean() })],
-  /** The remaining disks of an earlier guest of this name and, with `isBuilt`, the files that `env_disk` would take. */
+  /**
+   * The remaining disks of an earlier guest of this name and, with `isBuilt`, the files that `env_disk` would take.
+   * `displaced` has the disks of still earlier guests that a promise with `env_disk` would describe.
+   */
   keptDisks: [
     z.object({ guest, isBuilt: z.boolean() }),
-    z.object({ recorded: z.array(text), files: z.array(path), hasRecord: z.boolean().optional() }),
+    z.object({
+      recorded: z.array(text),
+      files: z.array(path),
+      hasRecord: z.boolean().optional(),
+      displaced: z.array(text).optional(),
+    }),
   ],
   /** Which guests use these images, apart from `except`. */
   imageUsers: [

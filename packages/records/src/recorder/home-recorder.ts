@@ -8,6 +8,7 @@ import { endsWith, type GuestId, isRecordCurrent, versionHost } from "@berth/cla
 import { withDomainName } from "@berth/domain-xml";
 import { detachedDisks } from "../detached-disks.ts";
 import { type FoundDisk, isSameDisk } from "../disks.ts";
+import { builtPredecessorDisks } from "../displaced-guests.ts";
 import { inheritedDisk } from "../former-disks.ts";
 import type { PolicyPorts } from "../ports.ts";
 import { extended, type OffState } from "../record-extension.ts";
@@ -120,6 +121,10 @@ export class HomeRecorder {
    */
   record(guest: GuestId, deletedVolumes: readonly string[] = []): Task {
     return this.#deps.queues.inTurn(guest, this.#record(guest, deletedVolumes));
+  }
+
+  builtPredecessorDisks(record: StoredRecord): Task<readonly string[]> {
+    return builtPredecessorDisks(this.#ports, record);
   }
 
   /** Records on behalf of a lost home that the guest's disks are gone. Only shared storage can show that here. */

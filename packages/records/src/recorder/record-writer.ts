@@ -104,7 +104,9 @@ export class RecordWriter {
     const epoch = Math.max(epochFloor, view?.claim?.epoch ?? 0);
     const next = nextStateVersion(self, epoch, held, view?.record?.version, view?.requiredRecord);
     const replicas = held?.replicas?.filter(({ resource }) => placesOf(described).some((at) => at.includes(resource)));
-    const content = extended(described, { displaced: displacedBy(described, held) });
+    // A restored guest has new disks, so only its UUID shows that it has returned.
+    const displaced = displacedBy(described, held).filter(({ uuid }) => uuid !== described.uuid);
+    const content = extended(described, { displaced });
     const version = { ...next, serial: next.serial + unseenSerials };
     yield* this.#store({ ...content, ...(replicas?.length && { replicas }), ...version, applied: true });
   }

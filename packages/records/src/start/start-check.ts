@@ -4,7 +4,7 @@ import { endsWith, type GuestId, type HostId, isRecordCurrent, type StateVersion
 import type { WrittenDisk } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
 import { sourceAt } from "../disks.ts";
-import { displacementObstacle } from "../displaced-guests.ts";
+import { displacementObstacle, withRemainingDisplaced } from "../displaced-guests.ts";
 import { inheritedDisk } from "../former-disks.ts";
 import type { BasePorts, DiskPorts } from "../ports.ts";
 import { Refusal } from "../refusal.ts";
@@ -234,7 +234,7 @@ export class StartCheck {
     const unrecorded = guests.filter((each) => this.waiver(each) === undefined && this.recordOf(each) === undefined);
     for (const [guest, why] of yield* this.#stateElsewhere(unrecorded)) obstacles.set(guest, { why, isUnknown: false });
     for (const guest of guests) {
-      const why = this.#inheritanceObstacle(guest);
+      const why = yield* this.#inheritanceObstacle(guest);
       if (why !== undefined) obstacles.set(guest, { why, isUnknown: false });
     }
     // Skip the metadata check on the owner: it may be activating the disks now, and its start has made that check.
@@ -253,14 +253,14 @@ export class StartCheck {
   }
 
   /** Applies even if the guest's data is disposable, because the disk is another guest's. */
-  #inheritanceObstacle(guest: GuestId): string | undefined {
+  *#inheritanceObstacle(guest: GuestId): Task<string | undefined> {
     if (this.acceptanceOf(guest) !== undefined) return undefined;
     const [ports, record] = [this.#ports, this.recordOf(guest)];
     // Without a record, only the guest's own data is at stake.
     if (record === undefined && (ports.isDisposable(guest) || this.#awaitedRename(guest))) return undefined;
-    const disk = inheritedDisk(ports, record);
+    const [disk, held] = [inheritedDisk(ports, record), ports.records.get(guest)];
     return (
-      displacementObstacle(ports, ports.records.get(guest)) ??
+      displacementObstacle(ports, held && (yield* withRemainingDisplaced(ports, held))) ??
       (disk &&
         `it would start on ${disk}, the disk of an earlier guest of this name; give it another name, or start it on that disk with \`berth accept-data ${guestWord(guest)}\``)
     );
@@ -301,9 +301,9 @@ export class StartCheck {
     appliesPolicy = false,
   ): Task<StartVerdict> {
     const stale = (yield* this.awaitRecords(new Map([[guest, required]]))).get(guest);
-    const record = this.recordOf(guest);
-    const inherited = this.#inheritanceObstacle(guest);
+    const inherited = yield* this.#inheritanceObstacle(guest);
     if (inherited !== undefined) throw new Refusal(inherited);
+    const record = this.recordOf(guest);
     this.#checkMetadata(guest, xml, acquire);
     if (record === undefined) return { obstacle: stale ?? (yield* this.#stateElsewhere([guest])).get(guest) };
     // A waived start restores an outdated record too, so it needs the facts.

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { displacedBy, remainingDisplaced } from "../../src/displaced-guests.ts";
+import { builtPredecessorDisks, displacedBy, remainingDisplaced } from "../../src/displaced-guests.ts";
+import { extended } from "../../src/record-extension.ts";
 import type { StoredRecord } from "../../src/state-record.ts";
 import { immediately } from "../../src/task.ts";
 import { disk, tpm, uuid } from "./fixtures.ts";
@@ -89,4 +90,50 @@ test("a promise that says nothing about disks holds no guest back", () => {
   world.promisedDisks = undefined;
   start();
   expect(seen.steps).toContain("start /vm/clone");
+});
+
+const movedFromBuiltDisk = onDisk({ disks: [disk("/vm/top", { backing: ["/vm/db1.qcow2"], shared: true })] });
+const goneFromShare = { ...missing, shared: true };
+
+test.each([
+  ["that began on a built disk", movedFromBuiltDisk, present("t", true), ["/vm/top"]],
+  ["whose storage is silent", movedFromBuiltDisk, silent, ["/vm/top"]],
+  ["whose disks are gone", movedFromBuiltDisk, goneFromShare, []],
+  ["that had no built disk", onDisk(), present("a"), []],
+])("a new guest with a built disk is or is not mistaken for a displaced guest %s", (_, earlier, found, disks) => {
+  const ports = { self: "h1", inspectDisks: () => immediately(() => [found]) };
+  expect(virtualTime().finish(builtPredecessorDisks(ports, successorOf(earlier)))).toEqual(disks);
+});
+
+test.each([
+  ["holds a new guest back while its disks remain", present("t", true), true],
+  ["holds a new guest back while its storage is silent", silent, true],
+  ["holds no guest back once its disks are gone", goneFromShare, false],
+])("after its successor's home has been lost, a displaced guest %s", (_, found, isHeldBack) => {
+  const { world, finish, check } = startingHost(extended(successorOf(movedFromBuiltDisk), { off: "deleted" }));
+  world.files.set("/vm/top", found);
+  world.promisedDisks = { now: { places: [], isBuilt: true }, before: undefined, planned: [] };
+  const why = finish(check.dataObstacles(["db1"])).get("db1")?.why ?? "";
+  expect(why.includes("another guest has had its name")).toBe(isHeldBack);
+});
+
+test.each([
+  ["no disks yet", undefined, 2],
+  ["another disk", disk("/vm/third"), 2],
+  ["another disk on the same template", disk("/vm/third", { backing: ["/vm/db1.qcow2"] }), 2],
+  ["its disk", disk("/vm/top"), 1],
+  ["an overlay of its disk", disk("/vm/overlay", { backing: ["/vm/top"] }), 1],
+  ["the disk that it has left", disk("/vm/db1.qcow2"), 1],
+  ["a built disk in another directory", disk("/images/db1.qcow2"), 1],
+])("a guest with a displaced one's UUID and %s is or is not that guest", (_, first, count) => {
+  expect(displacedBy(onDisk({ disks: first ? [first] : [] }), successorOf(movedFromBuiltDisk))).toHaveLength(count);
+});
+
+test("a displaced guest is not held back by the record of its own failed start", () => {
+  const { start, seen, world } = startingHost(
+    successorOf(successorOf(onDisk({ host: "h2" })), { uuid, disks: [], xml: definition("/vm/db") }),
+  );
+  world.promisedDisks = { now: { places: ["/vm/db"], isBuilt: false }, before: undefined, planned: ["/vm/db"] };
+  start();
+  expect(seen.steps).toContain("start /vm/db");
 });

@@ -171,6 +171,13 @@ export async function refuseKeptDisks(
     throw new AgentError("REFUSED", `${taken.files[0]} already exists on ${taken.host}, and ${result}`, {
       remedy: "Choose another name, or move that file away.",
     });
+  const [displaced] = answers.flatMap((each) => each.displaced ?? []);
+  if (pool === undefined && displaced !== undefined)
+    throw new AgentError(
+      "REFUSED",
+      `an earlier guest named ${name} has left ${displaced}, and the new guest would be mistaken for that one`,
+      { remedy: "Choose another name, create the guest in a pool with `--pool`, or move that disk away." },
+    );
   const warning = `warning: ${unchecked.join(", ")} could not be checked for an earlier disk named ${name}.qcow2. If the first start finds one there, ${result}.`;
   return unchecked.length === 0 ? [] : [warning];
 }

@@ -21,6 +21,7 @@ export async function keptDisks(
   return {
     recorded: record === undefined ? [] : await remainingDisks(deps, record),
     hasRecord: record !== undefined,
+    displaced: record && [...(await promiseOf(deps.recorder.machine.home.builtPredecessorDisks(record)))],
     files: isBuilt ? await builtFiles(deps, guest) : [],
   };
 }
