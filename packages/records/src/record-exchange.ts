@@ -252,9 +252,12 @@ export class RecordExchange {
     const ports = this.#ports;
     const { guest } = record;
     const logProblem = (text: string) => ports.log({ level: "warning", code: "DEFINITION", text, guest });
-    // Ignore guests that are not promised. The record is requested again if a later policy names the guest.
-    if (this.#isHypervisor && !ports.isPromised(guest) && this.renames.successorOf(record) === undefined) return;
     const held = ports.records.get(guest);
+    // Ignore guests that are not promised. The record is requested again if a later policy names the guest.
+    const isWanted = !this.#isHypervisor || ports.isPromised(guest) || this.renames.successorOf(record) !== undefined;
+    // The home may be lost before then, and an outdated record would keep a new guest of the name from starting.
+    const isDeletionOfHeld = held !== undefined && record.extension?.off === "deleted";
+    if (!isWanted && !isDeletionOfHeld) return;
     // Skip duplicates before parsing, because a returning host can receive a record from many peers.
     if (held !== undefined && compareStateVersions(record, held) === 0 && isComplete(held)) return;
     if (!defines(record))

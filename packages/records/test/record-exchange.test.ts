@@ -156,6 +156,19 @@ describe("a received record", () => {
   });
 
   it.each([
+    ["deleted", true, 2],
+    ["removed", true, 1],
+    ["deleted", false, undefined],
+  ] as const)(
+    "of a guest that is not promised only replaces a held one with its deletion (%s, %s)",
+    (off, isHeld, serial) => {
+      const { exchange, records } = exchangeOn("h2", isHeld ? [record({ guest: "other" })] : []);
+      exchange.onNotice("h1", noticeOf(record({ guest: "other", serial: 2, extension: { off } })));
+      expect(records.get("other")?.serial).toBe(serial);
+    },
+  );
+
+  it.each([
     record({ guest: "other" }).xml,
     whole.xml.replace("6ba7", "0000"),
     whole.xml.replaceAll("domain", "network"),

@@ -6,16 +6,20 @@ import { diskSite, soon } from "./site.ts";
 
 const config = ["guest_defaults: { on_isolated: run_if_pinned }"];
 const { fleet, on, sh, run } = diskSite(4, [], "mkdir shared", {}, { profile: "lan", config });
+const create = (guest: string, host: string) =>
+  `new ${guest} --pxe --bridge br0 --memory 64M --cpus 1 --disk 4M --host ${host} --pool shared --push`;
 
 test("a guest that is pinned to a removed host, and its disks, are deleted only after confirm-dead", async () => {
   await fleet().calm([]);
   await on("h4").sh("ip link add br0 up type bridge");
   await run(`pool add shared dir:${nasPath}/shared`);
-  for (const guest of ["db", "web"]) {
-    await run(`new ${guest} --pxe --bridge br0 --memory 64M --cpus 1 --disk 4M --host h4 --pool shared --push`);
+  for (const guest of ["db", "web", "old"]) {
+    await run(create(guest, "h4"));
     await on("h4").runs(guest);
   }
-  const pins = async () => (await fleet().host("h1").snapshot()).claims.guests.map(({ pinnedTo }) => pinnedTo);
+  await run("delete old --yes");
+  const pins = async () =>
+    (await fleet().host("h1").snapshot()).claims.guests.flatMap(({ pinnedTo }) => pinnedTo ?? []);
   await expect.poll(pins, soon).toEqual(["h4", "h4"]);
   await fleet().partition(["h4"], ["h1", "h2", "h3"]);
   await run("fleet remove h4 --force --reason unreachable --operator ann --yes");
@@ -24,13 +28,21 @@ test("a guest that is pinned to a removed host, and its disks, are deleted only 
   await expect.poll(() => run("get jobs"), soon).toContain("h4 may still run db");
   const deletedWithoutDisks = berth(fleet().host("h1"), "delete web --yes");
   await expect.poll(() => run("get jobs"), soon).toContain("h4 may still run web");
-  expect(await sh("ls shared")).toContain("db");
+  expect(await sh("ls shared")).toContain("berth-db-");
   expect(await on("h4").sh("virsh domstate db")).toBe("running");
 
   await fleet().host("h4").powerCut();
   await run("confirm-dead h4 --i-have-fenced h4 --operator ann");
   expect(await deleted).toMatchObject({ code: 0 });
   expect(await deletedWithoutDisks).toMatchObject({ code: 0 });
-  expect(await sh("ls shared")).not.toContain("db");
+  expect(await sh("ls shared")).not.toContain("berth-db-");
   expect(await berth(fleet().host("h1"), "delete db --disks --yes")).toMatchObject({ code: 0 });
+});
+
+test("the name of a guest whose home has been removed is free once its disk has been moved away", async () => {
+  await sh("ip link add br0 up type bridge");
+  expect(await run(create("old", "h1"), 6)).toContain("move that disk away");
+  await sh("mv shared/berth-old-* .");
+  await run(create("old", "h1"));
+  await on("h1").runs("old");
 });

@@ -179,9 +179,10 @@ export const guestCalls = {
   /**
    * The remaining disks of an earlier guest of this name and, with `isBuilt`, the files that `env_disk` would take.
    * `displaced` has the disks of still earlier guests that a promise with `env_disk` would describe.
+   * A host that is asked with `isRelayed` asks no other.
    */
   keptDisks: [
-    z.object({ guest, isBuilt: z.boolean() }),
+    z.object({ guest, isBuilt: z.boolean(), isRelayed: z.boolean().optional() }),
     z.object({
       recorded: z.array(text),
       files: z.array(path),

@@ -1,9 +1,9 @@
 /** Finds what an earlier guest has left under a name. */
-import { type GuestId, versionHost } from "@berth/claims";
+import { type GuestId, type HostId, versionHost } from "@berth/claims";
 import { guestDisks, parseXml, volumeNameIn } from "@berth/domain-xml";
 import { defaultPlannerSettings } from "@berth/planner";
 import { isFound } from "@berth/records/disks";
-import type { RecordedDisk, StateRecord } from "@berth/records/state-record";
+import type { RecordedDisk, StateRecord, StoredRecord } from "@berth/records/state-record";
 import type { DiskSource, InspectedDisk } from "@berth/storage";
 import { promiseOf } from "../../core/tasks.ts";
 import type { CallRequest, CallResponse } from "../../migration/calls.ts";
@@ -13,10 +13,12 @@ import { guestHosts, inspect, reachableHosts, type TaskDependencies } from "./ta
 /** Returns the disks on which a new guest of this name would start here instead of its own. */
 export async function keptDisks(
   deps: TaskDependencies,
-  { guest, isBuilt }: CallRequest<"keptDisks">,
+  { guest, isBuilt, isRelayed }: CallRequest<"keptDisks">,
 ): Promise<CallResponse<"keptDisks">> {
   if (!deps.hypervisors.hasMemory()) return { recorded: [], files: [] };
   await recordRemoval(deps, guest);
+  // The answer does not depend on this record, so a failure to make it is ignored.
+  if (!isRelayed) await recordMissedDeletion(deps, guest).catch(() => {});
   const record = deps.records.get(guest);
   return {
     recorded: record === undefined ? [] : await remainingDisks(deps, record),
@@ -34,6 +36,26 @@ async function recordRemoval(deps: TaskDependencies, guest: GuestId): Promise<vo
   await promiseOf(deps.recorder.machine.home.record(guest, await deletedVolumes(deps, record))).catch(() => {});
 }
 
+/** Records a deletion that this host has missed, if the home can no longer report it and the disks are gone. */
+async function recordMissedDeletion(deps: TaskDependencies, guest: GuestId): Promise<void> {
+  const record = deps.records.get(guest);
+  if (record?.extension?.off !== "removed" || !(await isHomeLost(deps, record))) return;
+  await recordDeletion(deps, guest);
+}
+
+async function isHomeLost(deps: TaskDependencies, record: StoredRecord): Promise<boolean> {
+  const home = homeOf(deps, record);
+  if (home === undefined) return true;
+  if (home === deps.home.self) return !record.applied;
+  if (!reachableHosts(deps).includes(home)) return false;
+  const request = { guest: record.guest, isBuilt: false, isRelayed: true };
+  return (await deps.moves.rpc.call(home, "keptDisks", request)).hasRecord === false;
+}
+
+function homeOf(deps: TaskDependencies, record: StateRecord): HostId | undefined {
+  return guestHosts(deps).find((host) => versionHost(host) === record.host);
+}
+
 /** Records that this host has deleted a guest's disks, even if the guest's home was wiped or has left the fleet. */
 export async function recordDeletion(deps: TaskDependencies, guest: GuestId): Promise<void> {
   const record = deps.records.get(guest);
@@ -44,7 +66,7 @@ export async function recordDeletion(deps: TaskDependencies, guest: GuestId): Pr
 
 /** A disk counts as remaining if its storage does not respond or is not mounted, or if its host cannot be asked. */
 async function remainingDisks(deps: TaskDependencies, record: StateRecord): Promise<string[]> {
-  const home = guestHosts(deps).find((host) => versionHost(host) === record.host);
+  const home = homeOf(deps, record);
   const isHome = home === deps.home.self;
   const remains = async ({ source, shared }: RecordedDisk) => {
     if (home !== undefined && !reachableHosts(deps).includes(home)) return true;
@@ -57,7 +79,7 @@ async function remainingDisks(deps: TaskDependencies, record: StateRecord): Prom
   const disks = record.disks.filter(({ source }) => !deleted.includes(source.place));
   const verdicts = await Promise.all(disks.map((disk) => remains(disk).catch(() => true)));
   const remaining = disks.flatMap(({ source }, index) => (verdicts[index] ? source.place : []));
-  // Other hosts get the home's record of a deletion only while the name is promised.
+  // Another host may have missed the home's record of a deletion.
   const { detached = [], unopened = [] } = record.extension ?? {};
   const isKeptByDeletion = (place: string) => detached.includes(place) || unopened.includes(place);
   return !isHome && remaining.length < record.disks.length && remaining.every(isKeptByDeletion) ? [] : remaining;
