@@ -46,6 +46,8 @@ export interface Guest {
   isUnpromised?: boolean;
   /** Berth builds its definition at its first start, so jobs are refused until then. */
   isBuilt?: boolean;
+  /** The host on which an operator has taken it over, which a cordon does not prevent. */
+  takenOverBy?: string;
   isStopped?: boolean;
   isPinned?: boolean;
   /** It has not run since the fleet was rebuilt, so it may wait for `accept-data`. */
@@ -215,7 +217,8 @@ export class Model {
     const mayBeUnseen = this.fault !== undefined && guest.host === undefined;
     const hosts = this.candidates(guest);
     const lacksData = !hosts.some((host) => this.hasData(guest, host));
-    return waitsForHost || isBlocked || mayBeUnseen || lacksData ? "either" : hosts;
+    if (waitsForHost || isBlocked || mayBeUnseen || lacksData) return "either";
+    return guest.takenOverBy === undefined ? hosts : [...new Set([...hosts, guest.takenOverBy])];
   }
 
   /** Whether a documented limit of the guest's situation is the reason that a refusal gives. */

@@ -93,6 +93,7 @@ export class Oracle {
     guest.hasLostHome = false;
     guest.host = process.host;
     guest.isRunning = true;
+    delete guest.takenOverBy;
     guest.mayMove = model.drained.has(process.host);
     guest.mayRestart = model.mayEnd(guest) || (guest.mayMove && guest.mayRestart === true);
     if (!model.isOutOfReach(guest))

@@ -95,6 +95,7 @@ export const faultSteps: readonly StepKind[] = [
     applies: (at) => isAway("dead")(at) && isPromised(at),
     isSensible: ({ model, guest, host }) => model.guest(guest).host === host,
     operation: ({ guest, host }) => ({ kind: "takeover", guest, from: host }),
-    effect: ({ model, guest }) => Object.assign(model.guest(guest), { isPinned: false }),
+    effect: ({ model, guest, terminal }) =>
+      Object.assign(model.guest(guest), { isPinned: false, takenOverBy: terminal }),
   },
 ];
