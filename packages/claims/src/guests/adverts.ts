@@ -144,7 +144,13 @@ export function hostsRunning(context: ControllerContext, uuid: string, now: Now)
  */
 function isOutlived({ all, gossip }: ControllerContext, origin: HostId, advert: GuestAdvert): boolean {
   const g = all.get(advert.guest);
-  if (g?.known === undefined || advert.owner !== origin || advert.mode !== "quorum") return false;
+  if (advert.owner !== origin || advert.mode !== "quorum") return false;
+  // A witness does not know when the claim passed, so it leaves the alarm about a stale copy to the hypervisors.
+  if (g === undefined)
+    return gossip.store
+      .uuid(advert.uuid)
+      .some((other) => other.advert.guest === advert.guest && other.advert.epoch > advert.epoch);
+  if (g.known === undefined) return false;
   const isTransferred = g.known.epoch > advert.epoch && g.known.owner !== origin;
   return isTransferred && (gossip.lastSeenMs(origin) ?? 0) <= g.knownSinceMs;
 }

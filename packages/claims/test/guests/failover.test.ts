@@ -320,7 +320,11 @@ test("a resume that never began does not clear the in-flight flag of an earlier 
 });
 
 test("the last advert of a host that lost power raises no duplicate alarm once its guest runs elsewhere", () => {
-  const { fleet, owner } = settled();
+  const { fleet, owner } = settled({ witnesses: ["w"], off: ["w"] });
+  // A witness has no policy.
+  fleet.machine("w").policy = [];
+  fleet.powerOn("w");
+  fleet.advance(3_000);
   fleet.powerOff(owner);
   fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
   fleet.advance(3_000);
