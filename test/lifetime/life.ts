@@ -9,7 +9,7 @@ import { Oracle, type Report } from "./oracle/oracle.ts";
 import { overlaps, runOf } from "./oracle/processes.ts";
 import { send } from "./site/send.ts";
 import type { Site } from "./site/site.ts";
-import { acceptRebuiltGuests, checkFindings, disagreements, followRemedies } from "./status-rules.ts";
+import { acceptUnprovenGuests, checkFindings, disagreements, followRemedies } from "./status-rules.ts";
 import { type Context, isSensible, type Step, situationOf, stepText } from "./steps/step.ts";
 
 export type Outcome = "done" | "refused" | "waits";
@@ -175,7 +175,7 @@ export class Life {
   async #awaited(): Promise<readonly string[]> {
     const [site, model] = [this.#site, this.#model];
     const jobs = await this.#followJobs();
-    await acceptRebuiltGuests(site, model);
+    await acceptUnprovenGuests(site, model);
     const processes = site.processes();
     const awaited = [...jobs, ...this.#oracle.awaited(processes)];
     const [nowMs, outstanding] = [performance.now(), this.#oracle.outstanding(processes)];

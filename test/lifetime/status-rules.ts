@@ -68,14 +68,16 @@ export async function checkFindings(site: Site, model: Model, report: Report): P
   }
 }
 
-/** Starts the guests that wait after a rebuild, if status names the command for that. */
-export async function acceptRebuiltGuests(site: Site, model: Model): Promise<void> {
+/** Starts the guests that wait because every host has lost its records, if status names the command for that. */
+export async function acceptUnprovenGuests(site: Site, model: Model): Promise<void> {
   for (const [name, guest] of model.guests) {
     const [host] = model.candidates(guest);
-    if (!guest.isUnproven || !model.shouldRun(guest) || host === undefined) continue;
+    const reason = guest.isUnproven ? "was rebuilt" : guest.followsLostRecord && "that record has not reached";
+    if (!reason || !model.shouldRun(guest) || host === undefined) continue;
     const lines = (await site.status(host).catch(() => undefined))?.findings?.flatMap(({ lines }) => lines) ?? [];
-    const isAsked = lines.some((line) => line.includes(`berth accept-data ${name}`) && line.includes("was rebuilt"));
-    if (isAsked && (await site.berth(host, `accept-data ${name} --yes`)).code === 0) guest.isUnproven = false;
+    const isAsked = lines.some((line) => line.includes(`berth accept-data ${name}`) && line.includes(reason));
+    if (isAsked && (await site.berth(host, `accept-data ${name} --yes`)).code === 0)
+      Object.assign(guest, { isUnproven: false, followsLostRecord: false });
   }
 }
 

@@ -52,6 +52,8 @@ export interface Guest {
   isPinned?: boolean;
   /** It has not run since the fleet was rebuilt, so it may wait for `accept-data`. */
   isUnproven?: boolean;
+  /** Every host has lost the record of the deletion of an earlier guest of its name, so it may wait for `accept-data`. */
+  followsLostRecord?: boolean;
   /** Its last host has been wiped, so jobs are refused until it has run again. */
   hasLostHome?: boolean;
   /** A snapshot was taken before its first run, with the warning that only one host knows it. */
@@ -83,6 +85,8 @@ export class Model {
   readonly deleted = new Map<string, Guest>();
   /** The names that were deleted while a host was away, so that the command must be repeated. */
   readonly halfDeleted = new Set<string>();
+  /** The hosts that have a record under each name. A reinstalled host gets only those of promised guests again. */
+  readonly recordHolders = new Map<string, Set<string>>();
   /** The names that an open job uses. Their state is unknown until it ends. */
   readonly busy = new Set<string>();
   /** The disks that no guest has, with the newest last. */
@@ -165,6 +169,7 @@ export class Model {
     if (this.guests.has(name)) throw new Error(`the command has succeeded, but the name ${name} is in use`);
     const defaults = { hostClass: "any", isDown: false, cpus: 1, devices: [] };
     this.guests.set(name, { name, terms: { ...defaults, ...terms }, snapshots: new Map(), isRunning: false });
+    this.guest(name).followsLostRecord = this.recordHolders.get(name)?.size === 0;
     this.deleted.delete(name);
     this.halfDeleted.delete(name);
     return this.guest(name);

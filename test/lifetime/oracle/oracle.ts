@@ -1,7 +1,7 @@
 /** Compares the processes and the files with the model. After a fault, the model takes on what was found. */
 /// <reference lib="esnext.collection" />
 import { type Image, type Images, templateWrite, volumeName } from "./disks.ts";
-import { filesOf, type Guest, guestNames, type Model, type Terms } from "./model.ts";
+import { filesOf, type Guest, guestNames, hostNames, type Model, type Terms } from "./model.ts";
 import { type Process, runOf, write } from "./processes.ts";
 
 export type Report = (rule: string, text: string) => void;
@@ -90,6 +90,8 @@ export class Oracle {
     if (!guest.isRunning && process.cpus !== guest.terms.cpus)
       this.#report("hardware", `${guest.name} has started with ${process.cpus} CPUs instead of ${guest.terms.cpus}`);
     guest.isUnproven = false;
+    guest.followsLostRecord = false;
+    model.recordHolders.set(guest.name, new Set(hostNames));
     guest.hasLostHome = false;
     guest.host = process.host;
     guest.isRunning = true;

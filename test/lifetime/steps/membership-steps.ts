@@ -27,6 +27,7 @@ function wipe({ site, model }: Context, host: string): void {
   if (!model.hasShare && model.hypervisors.includes(host))
     model.replicaFault = { kind: "unrepaired", ...((model.replicaFault?.host ?? host) === host && { host }) };
   model.drained.delete(host);
+  for (const [name, holders] of model.recordHolders) if (!model.guests.has(name)) holders.delete(host);
   for (const guest of [...model.guests.values(), ...model.deleted.values()]) guest.hasLostHome ||= guest.host === host;
 }
 
