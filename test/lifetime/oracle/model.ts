@@ -52,7 +52,7 @@ export interface Guest {
   isPinned?: boolean;
   /** It has not run since the fleet was rebuilt, so it may wait for `accept-data`. */
   isUnproven?: boolean;
-  /** Every host has lost the record of the deletion of an earlier guest of its name, so it may wait for `accept-data`. */
+  /** Every host has lost the record of a deleted guest of its name, so it may wait for `accept-data`. */
   followsLostRecord?: boolean;
   /** Its last host has been wiped, so jobs are refused until it has run again. */
   hasLostHome?: boolean;
@@ -235,6 +235,8 @@ export class Model {
       // A guest that waits for a host could start at any moment.
       this.shouldRun(guest) && !isRunning && /berth explain/,
       isBuilt && host === undefined && /has not run in this fleet yet/,
+      // A rollback may have given it a disk, which is not attached during a hold.
+      this.held.has(name) && /only at its next start/,
       hasLostHome && /start the guest once/,
       isUnproven && /berth accept-data/,
       hasUnrecordedSnapshot && /has no snapshot|libvirt does not list/,
