@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { guestWord } from "@berth/model";
 import { disksOf } from "@berth/records/written-disks";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -7,6 +8,7 @@ import type { InspectionCall } from "../../guests/inspection-calls.ts";
 import type { CallRequest, CallResponse } from "../../migration/calls.ts";
 import type { FleetAccess } from "../../operations/fleet-access.ts";
 import { notFound, refusal } from "../../operations/host-checks.ts";
+import type { GuestItem } from "../../status/items/status-items.ts";
 
 /** The hosts that run guests. */
 export async function guestHosts(fleet: FleetAccess): Promise<Readonly<Record<"up" | "away", readonly string[]>>> {
@@ -71,9 +73,20 @@ export class RemoteGuest {
   }
 }
 
-export async function refuseExisting(name: string, fleet: FleetAccess): Promise<void> {
-  if ((await fleet.guests()).some((each) => each.name === name))
-    throw refusal(`the fleet already has a guest named ${name}`, "Choose another name.");
+/** A deletion ends when the hosts have its policy. They apply it, and withdraw their reports, a moment later. */
+const withdrawalMs = 5_000;
+
+export async function refuseExisting(name: string, fleet: FleetAccess, patienceMs = withdrawalMs): Promise<void> {
+  for (const endMs = performance.now() + patienceMs; ; await delay(100)) {
+    const copies = (await fleet.guests()).filter((each) => each.name === name);
+    if (copies.length === 0) return;
+    if (!copies.every(mayBeJustDeleted) || performance.now() > endMs)
+      throw refusal(`the fleet already has a guest named ${name}`, "Choose another name.");
+  }
+}
+
+function mayBeJustDeleted(copy: GuestItem): boolean {
+  return copy.state === "off" && copy.protected && (copy.promised ?? "delete") === "delete";
 }
 
 /** Returns the responses of the reachable hosts that run guests, or of one. A host that cannot respond is left out. */
