@@ -165,6 +165,24 @@ export class HomeRecorder {
     return this.#offState(guest) === "stopped" && this.isOff(guest);
   }
 
+  /**
+   * Records that the guest is about to get a new domain here, which has no snapshots at first. Otherwise an agent that
+   * restarts before they are back would record that the guest has none.
+   */
+  aboutToDefine(guest: GuestId): Task {
+    return this.#deps.queues.inTurn(guest, this.#markHistoryDetached(guest));
+  }
+
+  *#markHistoryDetached(guest: GuestId): Task {
+    const ports = this.#ports;
+    const held = ports.records.get(guest);
+    if (held?.applied !== true || held.host !== versionHost(ports.self)) return;
+    const { history, renamedFrom } = held.extension ?? {};
+    // A higher version must not hide the last record that was made under the former name.
+    if (!history?.packed || (renamedFrom !== undefined && !this.#hasEndedHere(renamedFrom, held))) return;
+    yield* this.#deps.writer.commitAtHome(held, extended(held, { isHistoryDetached: true }));
+  }
+
   *#recordRestore(guest: GuestId, epochFloor: number): Task {
     const ports = this.#ports;
     const [held, inactive] = [ports.records.get(guest), yield* ports.definition(guest, "inactive")];

@@ -22,7 +22,7 @@ export interface StartSequencePorts extends Pick<DiskPorts, "installFirmware"> {
   readonly recorder: {
     recordStart(guest: GuestId): Task;
     awaitRecordings(guest: GuestId): Task;
-    readonly home: Pick<HomeRecorder, "record" | "isOffAtHome">;
+    readonly home: Pick<HomeRecorder, "record" | "isOffAtHome" | "aboutToDefine">;
     readonly history: { restore(record: StoredRecord): Task };
   };
   readonly formerFirmware?: FormerFirmware;
@@ -168,7 +168,13 @@ export class StartSequence {
     // Another guest's leftover may have the new name. Both are then replaced from the record.
     if (xml === undefined || record === undefined || (yield* ports.definitionOf(guest)) !== undefined) return;
     yield* ports.removeDefinition(domain);
-    yield* ports.define(guest, withDomainName(xml, guest), `it was renamed from ${domain.name}`);
+    yield* this.#defineWithHistory(record, withDomainName(xml, guest), `it was renamed from ${domain.name}`);
+  }
+
+  *#defineWithHistory(record: StoredRecord, xml: string, why: string): Task {
+    const ports = this.#ports;
+    yield* ports.recorder.home.aboutToDefine(record.guest);
+    yield* ports.define(record.guest, xml, why);
     yield* ports.recorder.history.restore(record);
   }
 
@@ -219,8 +225,7 @@ export class StartSequence {
   *#define(record: StoredRecord): Task {
     const ports = this.#ports;
     const { guest, uuid, policy, xml } = record;
-    yield* ports.define(guest, xml, `${record.host} recorded this definition in epoch ${record.epoch}`);
-    yield* ports.recorder.history.restore(record);
+    yield* this.#defineWithHistory(record, xml, `${record.host} recorded this definition in epoch ${record.epoch}`);
     const applied = policy?.applied ?? (yield* ports.definitionOf(guest)) ?? xml;
     try {
       ports.setAppliedPolicy(uuid, policy && { stated: policy.stated, applied });

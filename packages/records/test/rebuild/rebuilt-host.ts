@@ -110,7 +110,7 @@ export function rebuiltHost(self: string, backup?: SavedGuests, surviving?: Stor
     recorder: {
       recordStart: nothing,
       awaitRecordings: nothing,
-      home: { record: nothing, isOffAtHome: () => false },
+      home: { record: nothing, aboutToDefine: nothing, isOffAtHome: () => false },
       history: { restore: nothing },
     },
     diskAccess: { use: (_guest, _purpose, work) => work(nothing) },

@@ -126,6 +126,35 @@ describe("snapshots and checkpoints", () => {
     expect(next.world.history).toEqual(snapshots);
   });
 
+  function aboutToBeDefined(change: object = {}) {
+    const { world, tick, record } = stopped();
+    world.history = snapshots;
+    tick();
+    const held = { ...record(), ...change } as StoredRecord;
+    const host = recordingHost([held]);
+    host.finish(host.recorder.home.aboutToDefine("db1"));
+    return { held, marked: host.records.get("db1") as StoredRecord };
+  }
+
+  test("return after the agent has crashed while it defined the guest again at its home", () => {
+    const { world, poll, recorder, finish, records } = recordingHost([aboutToBeDefined().marked]);
+    Object.assign(world, { wanted: "down", view: { owned: false }, history: noHistory });
+    poll("off");
+    finish(recorder.home.record("db1"));
+    const { history, isHistoryDetached } = records.get("db1")?.extension ?? {};
+    expect([world.history, history, isHistoryDetached]).toEqual([snapshots, snapshots, undefined]);
+  });
+
+  test.each([
+    ["another host has made the record", { host: "h2" }],
+    ["this host has not applied the record", { applied: false }],
+    ["the guest has none", { extension: { history: noHistory } }],
+    ["the run under a former name has not ended", { extension: { history: snapshots, renamedFrom: "old" } }],
+  ])("are not marked as missing before a definition if %s", (_, change) => {
+    const { held, marked } = aboutToBeDefined(change);
+    expect(marked).toEqual(held);
+  });
+
   test("are not removed for a migration unless they are recorded", () => {
     const { recorder, finish } = running();
     expect(() => finish(recorder.detachHistory("db1"))).toThrow("could not be recorded");

@@ -416,6 +416,18 @@ describe("a guest that is off at its home without a domain", () => {
     expect(changes()).toEqual(["undefine old", "define /vm/edited", "restore history"]);
   });
 
+  it.each([
+    [[], []],
+    [[{ name: "old", uuid }], ["undefine old"]],
+  ])("is recorded as lacking its snapshots before it is defined (leftovers: %j)", (inactive, before) => {
+    const { redefine, changes, world, seen } = undefinedHost({ formerNames: ["old"] });
+    world.inactive = inactive;
+    world.otherDefinitions.set("old", definition("/vm/db").replace("db1", "old"));
+    world.onAboutToDefine = () => seen.steps.push("mark");
+    redefine();
+    expect(changes()).toEqual([...before, "mark", "define /vm/db", "restore history"]);
+  });
+
   it("replaces the domain that an earlier guest has left under its name", () => {
     const { redefine, changes, world } = undefinedHost({ formerUuids: ["earlier"] });
     world.uuid = uuid;

@@ -60,6 +60,7 @@ export function startingHost(first?: StoredRecord) {
     localState: undefined as string | undefined,
     onInspect: () => {},
     onConverge: () => {},
+    onAboutToDefine: () => {},
     recordAtHome: () => immediately(() => {}),
   };
   const seen = {
@@ -147,6 +148,7 @@ export function startingHost(first?: StoredRecord) {
           yield* world.recordAtHome();
           yield* step("record at home");
         },
+        aboutToDefine: () => immediately(() => world.onAboutToDefine()),
         isOffAtHome: () => world.wanted === "down",
       },
       history: { restore: ({ extension }) => (extension?.history ? step("restore history") : immediately(() => {})) },
