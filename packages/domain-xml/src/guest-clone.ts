@@ -4,6 +4,7 @@ import { exclusiveResources } from "./exclusive-resources.ts";
 import { diskDevice } from "./guest-changes.ts";
 import { deviceKey, devicesIn } from "./guest-hardware.ts";
 import { withImpliedNvram } from "./guest-state.ts";
+import { withoutLeftDisks } from "./left-disks.ts";
 import { guestMac } from "./uuid.ts";
 import {
   childNamed,
@@ -49,7 +50,7 @@ export function clonedDefinition(original: XmlElement, identity: CloneIdentity):
       );
     }),
   });
-  return visit(withImpliedNvram(original), "");
+  return visit(withImpliedNvram(withoutLeftDisks(original)), "");
 }
 
 function clonedDevice(device: XmlElement, index: number, { name, uuid, disks }: CloneIdentity): XmlElement {

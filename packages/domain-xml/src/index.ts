@@ -21,7 +21,7 @@ export * from "./guest-identity.ts";
 export * from "./guest-state.ts";
 export * from "./host-capabilities.ts";
 export * from "./host-needs.ts";
-export { leftDisks, leftDisksElement, leftDisksNote } from "./left-disks.ts";
+export { leftDisks, leftDisksElement, leftDisksNote, withLeftDisksOf, withoutLeftDisks } from "./left-disks.ts";
 export * from "./memory-size.ts";
 export * from "./portable-network.ts";
 export { mayHaveSecrets, withoutSecretParts } from "./secrets.ts";

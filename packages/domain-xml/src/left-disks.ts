@@ -1,7 +1,18 @@
 /** A definition's metadata lists the disks that `berth set --pool` has left, which lack the guest's later writes. */
-import { childNamed, childrenNamed, newElement, type XmlElement } from "./xml-tree.ts";
+import {
+  childNamed,
+  childrenNamed,
+  descend,
+  elementsOf,
+  newElement,
+  withChild,
+  withoutChildren,
+  type XmlElement,
+} from "./xml-tree.ts";
 
 export const leftDisksNote = { prefix: "berth-left", namespace: "urn:berth:left-disks:1" } as const;
+
+const listName = `${leftDisksNote.prefix}:disks`;
 
 interface LeftDisk {
   readonly target: string;
@@ -12,7 +23,7 @@ interface LeftDisk {
 
 export function leftDisks(definition: XmlElement): readonly LeftDisk[] {
   const { prefix } = leftDisksNote;
-  const list = childNamed(childNamed(definition, "metadata") ?? definition, `${prefix}:disks`);
+  const list = childNamed(childNamed(definition, "metadata") ?? definition, listName);
   return (list === undefined ? [] : childrenNamed(list, `${prefix}:disk`)).map(({ attributes }) => {
     const place = attributes.get("copy");
     return {
@@ -21,6 +32,21 @@ export function leftDisks(definition: XmlElement): readonly LeftDisk[] {
       ...(place !== undefined && { copy: { place, epoch: Number(attributes.get("copy-epoch")) } }),
     };
   });
+}
+
+/** The list is the history of one guest. It is no part of what policy states, and a copy of the guest has its own. */
+export function withoutLeftDisks(definition: XmlElement): XmlElement {
+  const metadata = childNamed(definition, "metadata");
+  if (metadata === undefined || childNamed(metadata, listName) === undefined) return definition;
+  const rest = withoutChildren(metadata, listName);
+  return elementsOf(rest).length === 0 ? withoutChildren(definition, "metadata") : withChild(definition, rest);
+}
+
+/** Gives a changed definition the list of the one that it replaces. */
+export function withLeftDisksOf(definition: XmlElement, earlier: XmlElement): XmlElement {
+  const list = descend(earlier, "metadata", listName);
+  if (list === undefined || descend(definition, "metadata", listName) === list) return definition;
+  return withChild(definition, withChild(childNamed(definition, "metadata") ?? newElement("metadata"), list));
 }
 
 /** libvirt adds the prefix to each element. */

@@ -25,7 +25,8 @@ it("leaves nothing of the original's identity or files in a clone", () => {
     <disk type='file'><source file='/run/libvirt/berth/seeds/old.iso'/><target dev='vdz'/><readonly/></disk>
     <interface type='bridge'><mac address='old'/><target dev='old'/></interface><graphics type='vnc' port='5901' autoport='no'/>
     <channel type='unix'><source mode='bind' path='/old.sock'/></channel>`,
-    "<genid>old</genid><os><nvram>/old.fd</nvram></os><sysinfo><system><entry name='uuid'>old</entry></system></sysinfo>",
+    `<genid>old</genid><os><nvram>/old.fd</nvram></os><sysinfo><system><entry name='uuid'>old</entry></system></sysinfo>
+    <metadata><berth-left:disks><berth-left:disk target='vda' source='/old.qcow2'/></berth-left:disks></metadata>`,
   );
   const clone = clonedDefinition(original, identity);
   expect(writeXml(clone)).not.toMatch(/old|5901|block/);

@@ -5,7 +5,8 @@
  * versions that the same hypervisor has normalized, and is merged into the existing definition. An external change is
  * the difference between the definition as last applied and the current one; only the parts that policy states are
  * restored. The exception is a definition that Berth sees for the first time: there the normalized policy applies, and
- * whatever it does not mention stays. Images and media are never restored (disk-drift.ts).
+ * whatever it does not mention stays. Images and media are never restored (disk-drift.ts). Policy never changes the list
+ * of disks that a guest has left, even if an import has copied that list into it.
  */
 
 import {
@@ -20,7 +21,9 @@ import {
   sameAttribute,
   sameText,
   withChild,
+  withLeftDisksOf,
   withoutChildren,
+  withoutLeftDisks,
   withoutSecretParts,
   writeXml,
   type XmlElement,
@@ -64,8 +67,9 @@ export interface ComparedDefinition extends DefinitionEdit {
 
 /** Compares a definition with policy, following the table in docs/architecture.md. */
 export function compareDefinition(request: ComparisonRequest): ComparedDefinition {
-  if (!request.redacted) return compare(request);
-  const { wanted, inactive, active } = request;
+  const { inactive, active } = request;
+  const wanted = withoutLeftDisks(request.wanted);
+  if (!request.redacted) return compare({ ...request, wanted });
   return compare({
     ...request,
     wanted: withoutSecretParts(wanted),
@@ -89,7 +93,12 @@ function compare(request: ComparisonRequest): ComparedDefinition {
   const compared: ComparedDefinition = isRecorded
     ? changedSince(request, before, appliedBefore, images)
     : adopted(request, images);
-  return { ...compared, drift: [...images.drift, ...(compared.drift ?? [])] };
+  return {
+    ...compared,
+    definition: withLeftDisksOf(compared.definition, inactive),
+    ...(compared.otherwise && { otherwise: withLeftDisksOf(compared.otherwise, inactive) }),
+    drift: [...images.drift, ...(compared.drift ?? [])],
+  };
 }
 
 function asRevert(edit: DefinitionEdit, { inactive, revertObstacle }: ComparisonRequest): ComparedDefinition {
@@ -138,7 +147,7 @@ function changedSince(
 function read(xml: string | undefined, { redacted }: ComparisonRequest): XmlElement | undefined {
   const parse = xml === undefined ? undefined : parseXml(xml);
   if (parse?.ok !== true) return undefined;
-  return redacted ? withoutSecretParts(parse.root) : parse.root;
+  return withoutLeftDisks(redacted ? withoutSecretParts(parse.root) : parse.root);
 }
 
 /** A new machine type invalidates device addresses, so the operator's changes are then merged into the policy's XML. */

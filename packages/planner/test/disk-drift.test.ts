@@ -1,4 +1,12 @@
-import { childNamed, disksByTarget, parseXml, writeXml, type XmlElement } from "@berth/domain-xml";
+import {
+  childNamed,
+  disksByTarget,
+  leftDisks,
+  parseXml,
+  withChild,
+  writeXml,
+  type XmlElement,
+} from "@berth/domain-xml";
 import type { GuestPromise } from "@berth/model";
 import { defaultPlannerSettings } from "@berth/planner";
 import { describe, expect, test } from "vitest";
@@ -53,6 +61,41 @@ function expectNextStartOn(model: LibvirtModel, disk: string, target = "vdb"): v
   const disks = disksByTarget(model.domains.get("g")?.inactive as XmlElement);
   expect(imageOf(disks.get(target))).toEqual(imageOf(root(disk)));
 }
+
+describe("the list of left disks", () => {
+  const list = (...sources: string[]) =>
+    `<berth-left:disks xmlns:berth-left="urn:berth:left-disks:1">${sources.map((source) => `<berth-left:disk target="vdb" source="${source}"/>`).join("")}</berth-left:disks>`;
+  const other = `<site:owner xmlns:site="urn:site">ops</site:owner>`;
+  const stating =
+    (notes: string, more = "") =>
+    (xml: string) =>
+      xml.replace("</name>", `</name>${more}${notes && `<metadata>${notes}</metadata>`}`);
+
+  describe.each([
+    ["only that list", list("/first")],
+    ["that list and another note", list("/first") + other],
+    ["another note", other],
+  ])("in a guest whose policy states %s", (_, notes) => {
+    test.each([
+      ["stays as it is", stating(notes), true],
+      ["has never been applied", stating(notes), false],
+      ["changes elsewhere", stating(notes, "<title>new</title>"), true],
+      ["drops its notes", stating(""), true],
+      ["states another list", stating(list("/other")), true],
+    ])("survives if that policy %s", (_, edit, hasRecord) => {
+      const model = new LibvirtModel();
+      converge(model, policy(original, stating(notes)));
+      const domain = model.domains.get("g");
+      if (domain?.inactive === undefined) throw new Error("g is not defined");
+      const moved = list("/first", "/second") + (notes.includes(other) ? other : "");
+      domain.inactive = withChild(domain.inactive, root(`<metadata>${moved}</metadata>`));
+      if (!hasRecord) model.applied.clear();
+      converge(model, policy(original, edit));
+      const left = leftDisks(model.domains.get("g")?.inactive as XmlElement);
+      expect(left.map(({ source }) => source)).toEqual(["/first", "/second"]);
+    });
+  });
+});
 
 describe.each([
   ["a copy", file("/ssd/data.img")],

@@ -7,13 +7,13 @@ import {
   devicesIn,
   disksByTarget,
   leftDisks,
-  leftDisksNote,
   mapDisks,
   newElement,
   withAttribute,
   withChild,
   withImageOf,
   withoutChildren,
+  withoutLeftDisks,
   withText,
   writtenDisks,
   writtenShares,
@@ -42,6 +42,7 @@ export function restoredDefinition(restoration: Restoration) {
     unsaved.some((each) => each.target === target) &&
     (mode === "add" ? childNamed(disk, "shareable") === undefined : mode !== "replace");
   const dropped = [...disksByTarget(base)].filter(([target, disk]) => isDropped(disk, target)).map(([key]) => key);
+  // The switch to the restored disks writes the list of left disks anew.
   const restored = mapDisks(withoutLeftDisks(base), (disk, target) => {
     const image = images.get(target);
     return isDropped(disk, target) ? [] : image === undefined ? disk : asPlainDisk(withImageOf(disk, image));
@@ -83,12 +84,6 @@ function asPlainDisk(disk: XmlElement): XmlElement {
     (each, name) => withAttribute(each, name, undefined),
     withAttribute(disk, "device", "disk"),
   );
-}
-
-/** The note is no part of what policy states. The switch to the restored disks writes it anew. */
-function withoutLeftDisks(definition: XmlElement): XmlElement {
-  const metadata = childNamed(definition, "metadata");
-  return metadata ? withChild(definition, withoutChildren(metadata, `${leftDisksNote.prefix}:disks`)) : definition;
 }
 
 function withName(definition: XmlElement, name: string): XmlElement {
