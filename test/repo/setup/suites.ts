@@ -235,7 +235,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     needs: ["libvirt", "systemd-host", "linux-guest"],
   },
   upgrade: {
-    description: "a host-by-host upgrade from the first release, and one with stops in force",
+    description: "a host-by-host upgrade from the first release, one with stops in force, and removals during one",
     files: ["test/fleet/failures/mixed-*.integration.test.ts"],
     needs: ["first-release", "stop-table-release", "latest-release"],
   },
