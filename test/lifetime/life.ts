@@ -9,7 +9,14 @@ import { Oracle, type Report } from "./oracle/oracle.ts";
 import { overlaps, runOf } from "./oracle/processes.ts";
 import { send } from "./site/send.ts";
 import type { Site } from "./site/site.ts";
-import { acceptUnprovenGuests, checkFindings, disagreements, followRemedies } from "./status-rules.ts";
+import {
+  acceptUnprovenGuests,
+  checkEvents,
+  checkFindings,
+  disagreements,
+  followRemedies,
+  giveUpSnapshots,
+} from "./status-rules.ts";
 import { type Context, isSensible, type Step, situationOf, stepText } from "./steps/step.ts";
 
 export type Outcome = "done" | "refused" | "waits";
@@ -64,6 +71,7 @@ export class Life {
     const [site, model] = [this.#site, this.#model];
     site.log(`=== ${stepText(step)}`);
     const [policy, hadJobs] = [await site.policyNumber(step.terminal), this.#openJobs.size > 0];
+    const began = new Date();
     const mustSucceed = model.isCalm && isSensible(step, model);
     const endMs = performance.now() + refusalMs * site.equipment.slowness;
     const attempt = async () => {
@@ -82,6 +90,7 @@ export class Life {
     await this.#oracle.checkGuests(site.processes());
     const { created, deleted } = await this.#oracle.checkFiles(site.processes());
     await checkFindings(site, model, this.#report);
+    await checkEvents(site, model, began, this.#report);
     const number = await site.policyNumber(step.terminal);
     if (number !== model.policies.at(-1)?.number && number > 0) model.recordPolicy(number);
     if (hadJobs) return outcome;
@@ -176,6 +185,7 @@ export class Life {
     const [site, model] = [this.#site, this.#model];
     const jobs = await this.#followJobs();
     await acceptUnprovenGuests(site, model);
+    await giveUpSnapshots(site, model);
     const processes = site.processes();
     const awaited = [...jobs, ...this.#oracle.awaited(processes)];
     const [nowMs, outstanding] = [performance.now(), this.#oracle.outstanding(processes)];

@@ -1,5 +1,5 @@
 /** Compares what the agents say with the model and the processes. */
-import type { GuestItem } from "@berth/agent/status/items/status-items";
+import type { EventItem, GuestItem } from "@berth/agent/status/items/status-items";
 import { guestNames, hostNames, type Model } from "./oracle/model.ts";
 import type { Report } from "./oracle/oracle.ts";
 import type { Site } from "./site/site.ts";
@@ -68,6 +68,16 @@ export async function checkFindings(site: Site, model: Model, report: Report): P
   }
 }
 
+/** No step runs a guest twice, and only the return to a snapshot changes a domain without policy. */
+export async function checkEvents(site: Site, model: Model, since: Date, report: Report): Promise<void> {
+  const isGroundless = ({ code, guest = "" }: EventItem) =>
+    code === "DUPLICATE_GUEST" ||
+    (code === "DEFINITION_REVERTED" && !model.busy.has(guest) && !model.guests.get(guest)?.hasBeenReverted);
+  for (const host of hostNames.filter((name) => name !== model.fault?.host))
+    for (const event of await site.list<EventItem>(host, `events?since=${since.toISOString()}`))
+      if (isGroundless(event)) report("false alarm", `${host} has logged ${event.code}: ${event.text}`);
+}
+
 /** Starts the guests that wait because every host has lost its records, if status names the command for that. */
 export async function acceptUnprovenGuests(site: Site, model: Model): Promise<void> {
   for (const [name, guest] of model.guests) {
@@ -78,6 +88,18 @@ export async function acceptUnprovenGuests(site: Site, model: Model): Promise<vo
     const isAsked = lines.some((line) => line.includes(`berth accept-data ${name}`) && line.includes(reason));
     if (isAsked && (await site.berth(host, `accept-data ${name} --yes`)).code === 0)
       Object.assign(guest, { isUnproven: false, followsLostRecord: false });
+  }
+}
+
+/** Follows the manual for a guest whose class excludes the only host with its snapshots, if status says so. */
+export async function giveUpSnapshots(site: Site, model: Model): Promise<void> {
+  for (const [name, guest] of model.guests) {
+    const [host] = model.candidates(guest);
+    if (model.firstStart(guest) !== "needs accept-data" || !model.shouldRun(guest) || host === undefined) continue;
+    const lines = (await site.status(host).catch(() => undefined))?.findings?.flatMap(({ lines }) => lines) ?? [];
+    const reason = `${guest.snapshotHost} has its UEFI variables, TPM state or snapshots`;
+    if (!lines.some((line) => line.startsWith(name) && line.includes(reason))) continue;
+    if ((await site.berth(host, `accept-data ${name} --yes`)).code === 0) guest.snapshots.clear();
   }
 }
 

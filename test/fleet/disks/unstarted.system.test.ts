@@ -31,6 +31,22 @@ test("a clone that is down can be changed, snapshotted and cloned", async () => 
   expect(await sh("virsh domblkinfo web vda")).toMatch(/Capacity: +8388608/);
 });
 
+test("a clone that is down gets its first snapshot on a host of its class, and starts with it", async () => {
+  await run("clone db spare --down --host h2");
+  expect(await run("snapshot create spare clean --dry-run")).toContain("only h2 knows the snapshot");
+  expect(await run("snapshot create spare clean")).not.toContain("is not in the class");
+  await run("set spare --up");
+  await h2.runs("spare");
+  expect(await run("snapshot list spare")).toContain("clean");
+  await run("delete spare --disks --yes");
+});
+
+test("a first snapshot warns if no host of the guest's class can take it", async () => {
+  await run("clone db orphan --down --host h9");
+  expect(await run("snapshot create orphan clean")).toContain("h1 is not in the class h9. orphan cannot start until");
+  await run("delete orphan --disks --yes");
+});
+
 test("a clone has the hardware that its original was given while stopped", async () => {
   await run("stop web");
   await run("set web --cpus 3");

@@ -9,7 +9,7 @@ export interface Layout {
   /** `production` follows the checklist, with watchdog devices and pins. */
   readonly settings: "defaults" | "production";
   readonly third: "hypervisor" | "witness";
-  /** Where the pools are. With DRBD, there is no share, the settings are the defaults, and the third host is a witness. */
+  /** Where the pools are. DRBD implies the default settings, a witness as the third host, and no share. */
   readonly storage: (typeof storages)[number];
 }
 
@@ -56,8 +56,10 @@ export interface Guest {
   followsLostRecord?: boolean;
   /** Its last host has been wiped, so jobs are refused until it has run again. */
   hasLostHome?: boolean;
-  /** A snapshot was taken before its first run, with the warning that only one host knows it. */
-  hasUnrecordedSnapshot?: boolean;
+  /** The host that took a snapshot before the first run, with the warning that the guest must first start there. */
+  snapshotHost?: string;
+  /** It has returned to a snapshot, whose definition may differ from its promise. */
+  hasBeenReverted?: boolean;
   /** A command or a documented rule allows its present run to end, or to migrate. */
   mayRestart?: boolean;
   mayMove?: boolean;
@@ -223,14 +225,23 @@ export class Model {
     const hosts = this.candidates(guest);
     const lacksData = !hosts.some((host) => this.hasData(guest, host));
     if (waitsForHost || isBlocked || mayBeUnseen || lacksData) return "either";
+    if (this.firstStart(guest) === "waits for its snapshots") return "either";
     return guest.takenOverBy === undefined ? hosts : [...new Set([...hosts, guest.takenOverBy])];
+  }
+
+  /** Says what a snapshot before the first run means for the guest's start. */
+  firstStart(guest: Guest): "free" | "waits for its snapshots" | "needs accept-data" {
+    const { host, snapshotHost, snapshots, terms } = guest;
+    if (host !== undefined || snapshotHost === undefined || snapshots.size === 0) return "free";
+    if (!["any", snapshotHost].includes(terms.hostClass)) return "needs accept-data";
+    return this.candidates(guest).includes(snapshotHost) ? "free" : "waits for its snapshots";
   }
 
   /** Whether a documented limit of the guest's situation is the reason that a refusal gives. */
   explainsRefusal(name: string, text: string): boolean {
     const guest = this.guests.get(name);
     if (guest === undefined) return false;
-    const { host, isRunning, isBuilt, hasLostHome, isUnproven, hasUnrecordedSnapshot } = guest;
+    const { host, isRunning, isBuilt, hasLostHome, isUnproven, snapshotHost } = guest;
     return [
       // A guest that waits for a host could start at any moment.
       this.shouldRun(guest) && !isRunning && /berth explain/,
@@ -239,7 +250,7 @@ export class Model {
       this.held.has(name) && /only at its next start/,
       hasLostHome && /start the guest once/,
       isUnproven && /berth accept-data/,
-      hasUnrecordedSnapshot && /has no snapshot|libvirt does not list/,
+      snapshotHost && /has no snapshot|libvirt does not list/,
     ].some((reason) => reason instanceof RegExp && reason.test(text));
   }
 

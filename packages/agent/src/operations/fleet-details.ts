@@ -6,6 +6,7 @@ import type { GuestDetails } from "../guests/guest-calls.ts";
 import type { MigrationRpc } from "../migration/migration-rpc.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { itemsOf, knownGuests } from "../status/views/fleet-guests.ts";
+import { matchingHosts } from "../status/views/host-views.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";
 import type { StateRecordStore } from "../storage/records/state-record-store.ts";
 
@@ -51,6 +52,18 @@ function isDown(guest: GuestId, snapshot: AgentSnapshot): boolean {
   return copiesOf(guest, snapshot)[0]?.promised === "down";
 }
 
+/**
+ * Prefers a host that defines the guest to those that only have its disks, and among those one that may run it. A guest
+ * that has never run can start only on the host that takes its first snapshot.
+ */
+function bestAnswer(found: readonly GuestDetails[], snapshot: AgentSnapshot): GuestDetails | undefined {
+  const [first, second] = found;
+  if (first === undefined || second === undefined) return first;
+  const promise = knownGuests(snapshot).get(first.name)?.promise;
+  const eligible = promise === undefined ? [] : matchingHosts(promise, snapshot);
+  return found.find(({ defined }) => defined !== false) ?? found.find(({ host }) => eligible.includes(host)) ?? first;
+}
+
 /** Fetches the details of guests from their hosts on demand, so that gossip does not have to carry them. */
 export class FleetDetails {
   readonly #deps: DetailsDependencies;
@@ -85,7 +98,7 @@ export class FleetDetails {
         return entry?.host !== host || (!entry.isPending && nowMs - entry.askedMs >= maxAgeMs);
       });
       const candidates = host === null ? hypervisors.filter(isReachable).sort() : [host];
-      while (due.length > 0) this.#ask(host, candidates, due.splice(0, guestsPerCall));
+      while (due.length > 0) this.#ask(host, candidates, due.splice(0, guestsPerCall), snapshot);
       asked.push(...names.flatMap((name) => this.#entries.get(name) ?? []));
     }
     const isSearch = waitMs === 0 && asked.some(({ host }) => host === null);
@@ -93,8 +106,7 @@ export class FleetDetails {
     return [...asked.map(({ item }) => item), ...unasked];
   }
 
-  /** Prefers the first candidate that defines a guest to those that only have its disks. */
-  #ask(host: HostId | null, candidates: readonly HostId[], guests: GuestId[]): void {
+  #ask(host: HostId | null, candidates: readonly HostId[], guests: GuestId[], snapshot: AgentSnapshot): void {
     let unknown = host === null ? hasNotRun : `${host} has no definition of it`;
     const ask = (candidate: HostId) =>
       this.#deps.moves.rpc.call(candidate, "guestDetails", { guests }).catch((error: unknown) => {
@@ -112,7 +124,7 @@ export class FleetDetails {
           earlier?.host === host ? earlier.item : { name, host, unknown: `${host ?? "a host"} has not answered yet` },
         answered: response.then((items) => {
           const found = items.filter((item) => item.name === name);
-          entry.item = found.find(({ defined }) => defined !== false) ?? found[0] ?? { name, host, unknown };
+          entry.item = bestAnswer(found, snapshot) ?? { name, host, unknown };
           entry.isPending = false;
         }),
       };

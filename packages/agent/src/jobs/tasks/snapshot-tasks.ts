@@ -31,6 +31,17 @@ import { chainsOf, findSnapshot, listSnapshots, pathOf, SnapshotCheck } from "./
 import { externalPorts, internalPorts, revertPorts } from "./snapshot-ports.ts";
 import { freePath, inspect, lvmHint, type PlannedTask, refusal, type TaskGuest, type TaskOf } from "./task-context.ts";
 
+/** Only a run gives a guest the record that carries its snapshots to other hosts. */
+function limitsBeforeFirstRun({ deps: { home, policy }, guest }: TaskGuest): readonly string[] {
+  const limit = `Until ${guest} has run, only ${home.self} knows the snapshot, so it must first start there. A rollback of the guest's deletion does not restore the snapshot.`;
+  const promise = policy.promises.get(guest);
+  if (promise?.hostHolds !== false) return [limit];
+  return [
+    limit,
+    `warning: ${home.self} is not in the class ${promise.hostClass}. ${guest} cannot start until its class includes ${home.self}, or its snapshots are deleted.`,
+  ];
+}
+
 /** libvirt keeps a snapshot inside the images only if all are qcow2 and the guest has no UEFI variables. */
 export async function createSnapshot(subject: TaskGuest, { name }: TaskOf<"create-snapshot">): Promise<PlannedTask> {
   const { deps, guest, images, disks, definition, isActive } = subject;
@@ -48,10 +59,7 @@ export async function createSnapshot(subject: TaskGuest, { name }: TaskOf<"creat
   );
   if (disks.some(({ shared }) => !shared))
     limits.push("While it has snapshots, a live migration does not copy its local disks.");
-  if (!isActive && deps.startCheck.recordOf(guest) === undefined)
-    limits.push(
-      `Until ${guest} has run, only ${deps.home.self} knows the snapshot. A rollback of the guest's deletion does not restore it.`,
-    );
+  if (!isActive && deps.startCheck.recordOf(guest) === undefined) limits.push(...limitsBeforeFirstRun(subject));
   const isInternal =
     disks.every(({ format }) => format === "qcow2") &&
     !firmwareLocations(definition).some(({ kind }) => kind === "nvram") &&
