@@ -68,11 +68,11 @@ export async function checkFindings(site: Site, model: Model, report: Report): P
   }
 }
 
-/** No step runs a guest twice, and only the return to a snapshot changes a domain without policy. */
+/** No step runs a guest twice, and only the snapshot commands change a domain without policy. */
 export async function checkEvents(site: Site, model: Model, since: Date, report: Report): Promise<void> {
   const isGroundless = ({ code, guest = "" }: EventItem) =>
     code === "DUPLICATE_GUEST" ||
-    (code === "DEFINITION_REVERTED" && !model.busy.has(guest) && !model.guests.get(guest)?.hasBeenReverted);
+    (code === "DEFINITION_REVERTED" && !model.busy.has(guest) && !model.guests.get(guest)?.hasHadSnapshot);
   for (const host of hostNames.filter((name) => name !== model.fault?.host))
     for (const event of await site.list<EventItem>(host, `events?since=${since.toISOString()}`))
       if (isGroundless(event)) report("false alarm", `${host} has logged ${event.code}: ${event.text}`);

@@ -58,8 +58,8 @@ export interface Guest {
   hasLostHome?: boolean;
   /** The host that took a snapshot before the first run, with the warning that the guest must first start there. */
   snapshotHost?: string;
-  /** It has returned to a snapshot, whose definition may differ from its promise. */
-  hasBeenReverted?: boolean;
+  /** Taking a snapshot can remove detached disks from its definition, and returning to one restores an older one. */
+  hasHadSnapshot?: boolean;
   /** A command or a documented rule allows its present run to end, or to migrate. */
   mayRestart?: boolean;
   mayMove?: boolean;

@@ -176,6 +176,7 @@ export const diskSteps: readonly StepKind[] = [
     isSensible: (at) => canSnapshot(at) && !snapshotsOf(at).has(at.snapshot),
     job: ({ guest, snapshot }) => ({ kind: "create-snapshot", guest, name: snapshot }),
     effect(at) {
+      at.model.guest(at.guest).hasHadSnapshot = true;
       const [, host] = /only (\S+) knows the snapshot/.exec(at.plan) ?? [];
       if (host !== undefined) at.model.guest(at.guest).snapshotHost = host;
       const included = [...termsOf(at).disks].filter(([target]) => !at.plan.includes(`does not include ${target}`));
@@ -193,7 +194,7 @@ export const diskSteps: readonly StepKind[] = [
       const saved = snapshotsOf(at).get(at.snapshot);
       if (saved === undefined) throw new Error(`${at.guest} was reverted to a snapshot that it has never had`);
       for (const disk of termsOf(at).disks.values()) disk.writes = saved.get(disk) ?? disk.writes;
-      Object.assign(at.model.guest(at.guest), { mayRestart: true, hasBeenReverted: true });
+      at.model.guest(at.guest).mayRestart = true;
       allowReplacement(at);
     },
   },
