@@ -5,8 +5,8 @@
  * versions that the same hypervisor has normalized, and is merged into the existing definition. An external change is
  * the difference between the definition as last applied and the current one; only the parts that policy states are
  * restored. The exception is a definition that Berth sees for the first time: there the normalized policy applies, and
- * whatever it does not mention stays. Images and media are never restored (disk-drift.ts). Policy never changes the list
- * of disks that a guest has left, even if an import has copied that list into it.
+ * whatever it does not mention stays. Images and media are never restored (disk-drift.ts). Policy never changes the
+ * list of disks that a guest has left, even if an import has copied that list into it.
  */
 
 import {

@@ -41,6 +41,8 @@ const details = z.object({
   active: z.boolean(),
   /** False if the guest is down and has never run, and the host has its disks but no domain. */
   defined: z.boolean().optional(),
+  /** False if `defined` is false and the host is not in the guest's class. */
+  in_class: z.boolean().optional(),
   /** Since the guest started on this host, or migrated to it. */
   uptime_seconds: amount.optional(),
   /** 100 means that all virtual CPUs are busy. */

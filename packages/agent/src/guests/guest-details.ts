@@ -96,7 +96,9 @@ export class LocalDetails {
     if (root === undefined || !(await this.#inspect(root)).every(isFound)) return undefined;
     const hardware = guestHardware(root);
     const disks = await this.#withSizes(hardware.disks, root);
-    return { name: guest, host: this.#deps.home.self, active: false, defined: false, ...hardware, disks };
+    const { home, policy } = this.#deps;
+    const outsider = policy.promises.get(guest)?.hostHolds === false && { in_class: false };
+    return { name: guest, host: home.self, active: false, defined: false, ...outsider, ...hardware, disks };
   }
 
   #inspect(root: XmlElement) {

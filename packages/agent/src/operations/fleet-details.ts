@@ -6,7 +6,6 @@ import type { GuestDetails } from "../guests/guest-calls.ts";
 import type { MigrationRpc } from "../migration/migration-rpc.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { itemsOf, knownGuests } from "../status/views/fleet-guests.ts";
-import { matchingHosts } from "../status/views/host-views.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";
 import type { StateRecordStore } from "../storage/records/state-record-store.ts";
 
@@ -53,15 +52,11 @@ function isDown(guest: GuestId, snapshot: AgentSnapshot): boolean {
 }
 
 /**
- * Prefers a host that defines the guest to those that only have its disks, and among those one that may run it. A guest
+ * Prefers a host that defines the guest to those that only have its disks, and among those one of its class. A guest
  * that has never run can start only on the host that takes its first snapshot.
  */
-function bestAnswer(found: readonly GuestDetails[], snapshot: AgentSnapshot): GuestDetails | undefined {
-  const [first, second] = found;
-  if (first === undefined || second === undefined) return first;
-  const promise = knownGuests(snapshot).get(first.name)?.promise;
-  const eligible = promise === undefined ? [] : matchingHosts(promise, snapshot);
-  return found.find(({ defined }) => defined !== false) ?? found.find(({ host }) => eligible.includes(host)) ?? first;
+function bestAnswer(found: readonly GuestDetails[]): GuestDetails | undefined {
+  return found.find(({ defined }) => defined !== false) ?? found.find(({ in_class }) => in_class !== false) ?? found[0];
 }
 
 /** Fetches the details of guests from their hosts on demand, so that gossip does not have to carry them. */
@@ -98,7 +93,7 @@ export class FleetDetails {
         return entry?.host !== host || (!entry.isPending && nowMs - entry.askedMs >= maxAgeMs);
       });
       const candidates = host === null ? hypervisors.filter(isReachable).sort() : [host];
-      while (due.length > 0) this.#ask(host, candidates, due.splice(0, guestsPerCall), snapshot);
+      while (due.length > 0) this.#ask(host, candidates, due.splice(0, guestsPerCall));
       asked.push(...names.flatMap((name) => this.#entries.get(name) ?? []));
     }
     const isSearch = waitMs === 0 && asked.some(({ host }) => host === null);
@@ -106,7 +101,7 @@ export class FleetDetails {
     return [...asked.map(({ item }) => item), ...unasked];
   }
 
-  #ask(host: HostId | null, candidates: readonly HostId[], guests: GuestId[], snapshot: AgentSnapshot): void {
+  #ask(host: HostId | null, candidates: readonly HostId[], guests: GuestId[]): void {
     let unknown = host === null ? hasNotRun : `${host} has no definition of it`;
     const ask = (candidate: HostId) =>
       this.#deps.moves.rpc.call(candidate, "guestDetails", { guests }).catch((error: unknown) => {
@@ -124,7 +119,7 @@ export class FleetDetails {
           earlier?.host === host ? earlier.item : { name, host, unknown: `${host ?? "a host"} has not answered yet` },
         answered: response.then((items) => {
           const found = items.filter((item) => item.name === name);
-          entry.item = bestAnswer(found, snapshot) ?? { name, host, unknown };
+          entry.item = bestAnswer(found) ?? { name, host, unknown };
           entry.isPending = false;
         }),
       };
