@@ -203,6 +203,14 @@ groups:
           summary: "Damaged backups (fleet {{ $labels.fleet }})"
           description: "Check the backup storage. `berth backup create GUEST` begins a new chain, and the damaged backups expire as usual. `berth status` has the details."
           runbook: "docs/troubleshooting.md#backup_damaged"
+      - alert: BerthBackupExposed
+        expr: 'max by (fleet) (berth_finding{code="BACKUP_EXPOSED",level!="itself"}) > 0'
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Backups that other users can read (fleet {{ $labels.fleet }})"
+          description: "Mount the backup storage so that only root can read it, or accept the risk with `berth backup setup DIRECTORY --allow-other-readers`. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#backup_exposed"
       - alert: BerthPoolFailing
         expr: 'max by (fleet) (berth_finding{code="POOL_FAILING",level!="itself"}) > 0'
         for: 15m

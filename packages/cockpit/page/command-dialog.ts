@@ -15,7 +15,15 @@ async function runInto(output: HTMLElement, invocation: Invocation): Promise<boo
   }
 }
 
-/** Offers to run a command only once the dry run of exactly that command has succeeded. */
+/** Removes the token of a job's plan from the output of its dry run, and returns the option that binds the job to it. */
+function takePlan(output: Element | null): readonly string[] {
+  const [line, token] = /^.* --plan (\S+)$\n?/m.exec(output?.textContent ?? "") ?? [];
+  if (output === null || line === undefined) return [];
+  output.textContent = output.textContent.replace(line, "");
+  return [`--plan=${token}`];
+}
+
+/** Offers to run a command only once its dry run has succeeded. The agent refuses a job whose plan has changed since. */
 export function confirmCommand(
   title: string,
   invocationOf: (values: Values) => Invocation,
@@ -52,13 +60,14 @@ export function confirmCommand(
       words: [...invocation.words, "--dry-run"],
     });
     if (isPossible === undefined) return;
+    const confirmed = { ...invocation, words: [...invocation.words, ...takePlan(result.querySelector("pre"))] };
     proceed.disabled = !isPossible;
     status.textContent = isPossible ? "This is a dry run. Nothing has changed yet." : "This cannot be done now.";
     proceed.onclick = async () => {
       for (const each of [form, check, proceed]) each.remove();
       shown.querySelector("button")?.focus();
       const text = invocation.isJob ? "Running… The job continues if you leave; see the table of jobs." : "Running…";
-      status.textContent = (await run(text, invocation)) ? "Done." : "The command failed.";
+      status.textContent = (await run(text, confirmed)) ? "Done." : "The command failed.";
     };
   };
   const invite = () => reset("A dry run first shows what would happen.");

@@ -13,6 +13,7 @@ export type { DefinitionEdit, Difference, EditScope, EditVersions, PartChange } 
 export { pairChildren } from "./element-identity.ts";
 export { kindOf, type LiveCall, type NetworkSection, sameAttribute, sameText } from "./element-kinds.ts";
 export * from "./exclusive-resources.ts";
+export * from "./firmware-devices.ts";
 export * from "./guest-changes.ts";
 export * from "./guest-clone.ts";
 export * from "./guest-disks.ts";

@@ -1,4 +1,4 @@
-/** A definition's metadata lists the disks that `berth set --pool` has left, which lack the guest's later writes. */
+/** A definition's metadata lists the disks that a move to a pool or a restore has left, which lack the guest's later writes. */
 import {
   childNamed,
   childrenNamed,
@@ -17,6 +17,8 @@ const listName = `${leftDisksNote.prefix}:disks`;
 interface LeftDisk {
   readonly target: string;
   readonly source: string;
+  /** The series of backups from which a restore has replaced the disk. */
+  readonly series?: string | undefined;
   /** The copy of a stopped guest's disk, and the epoch of its last run before. Set until the move is confirmed. */
   readonly copy?: { readonly place: string; readonly epoch: number } | undefined;
 }
@@ -25,10 +27,11 @@ export function leftDisks(definition: XmlElement): readonly LeftDisk[] {
   const { prefix } = leftDisksNote;
   const list = childNamed(childNamed(definition, "metadata") ?? definition, listName);
   return (list === undefined ? [] : childrenNamed(list, `${prefix}:disk`)).map(({ attributes }) => {
-    const place = attributes.get("copy");
+    const [place, series] = [attributes.get("copy"), attributes.get("series")];
     return {
       target: attributes.get("target") ?? "",
       source: attributes.get("source") ?? "",
+      ...(series !== undefined && { series }),
       ...(place !== undefined && { copy: { place, epoch: Number(attributes.get("copy-epoch")) } }),
     };
   });
@@ -54,8 +57,8 @@ export function leftDisksElement(disks: readonly LeftDisk[]): XmlElement {
   return newElement(
     "disks",
     {},
-    disks.map(({ target, source, copy }) =>
-      newElement("disk", { target, source, copy: copy?.place, "copy-epoch": copy && String(copy.epoch) }),
+    disks.map(({ target, source, series, copy }) =>
+      newElement("disk", { target, source, series, copy: copy?.place, "copy-epoch": copy && String(copy.epoch) }),
     ),
   );
 }

@@ -10,6 +10,7 @@ import {
   childrenNamed,
   describeSource,
   disksByTarget,
+  firmwareLocations,
   imageFormat,
   isMovedVolume,
   isWritableDisk,
@@ -19,6 +20,8 @@ import {
   sameImageName,
   sameSource,
   usesDisk,
+  volumeNameIn,
+  withFirmwareAt,
   withImageOf,
   withLayoutOf,
   type XmlElement,
@@ -58,7 +61,7 @@ export function keptImages(wanted: XmlElement, before: XmlElement | undefined, i
     !kept.has(target) &&
     leftDisks(inactive).some((left) => left.target === target && left.source === describeSource(disk));
   const matches = [...disksByTarget(wanted)].map(([target, disk]) => {
-    const image = keptImage(disk, target, earlier, current);
+    const image = keptImage(disk, target, earlier, current, inactive);
     return { target, disk, image };
   });
   for (const match of matches) {
@@ -66,7 +69,7 @@ export function keptImages(wanted: XmlElement, before: XmlElement | undefined, i
     const image = isFormerImage(match, matches, current) ? undefined : match.image;
     if (image === undefined && isLeft(disk, target))
       drift.push({
-        what: `${target} is not attached, because \`berth set --pool\` has moved it away from ${describeSource(disk)}`,
+        what: `${target} is not attached, because a restore or \`berth set --pool\` has left ${describeSource(disk)}`,
         remedy: "state its volume as the source, or give the outdated disk another target",
       });
     if (image === undefined) continue;
@@ -88,13 +91,13 @@ export function keptImages(wanted: XmlElement, before: XmlElement | undefined, i
     });
   }
   const inPolicy = (definition: XmlElement) =>
-    mapDisks(definition, (disk, target) => {
+    mapDisks(withKeptFirmware(definition, inactive), (disk, target) => {
       if (isLeft(disk, target)) return [];
       const image = kept.get(target);
       return image === undefined ? disk : (image.hasMoved ? withImageOf : withLayoutOf)(disk, image.current);
     });
   const inEarlier = (definition: XmlElement) =>
-    mapDisks(definition, (disk, target) => {
+    mapDisks(withKeptFirmware(definition, inactive), (disk, target) => {
       if (isLeft(disk, target)) return [];
       const now = current.get(target);
       return now === undefined ? disk : (sameSource(disk, now) ? withLayoutOf : withImageOf)(disk, now);
@@ -119,13 +122,15 @@ function keptImage(
   target: string,
   earlier: ReadonlyMap<string, XmlElement> | undefined,
   disks: ReadonlyMap<string, XmlElement>,
+  inactive: XmlElement,
 ): KeptImage | undefined {
   // Match by image, not by target, because policy may move the same image to another bus.
   const named = [...(earlier ?? [])].filter(([, disk]) => sameImageName(disk, wanted));
   const [earlierTarget = target, stated] = named.find(([name]) => name === target) ?? named[0] ?? [];
   const current = disks.get(earlierTarget);
   if (current === undefined) return undefined;
-  if (hasMovedToPool(current) && !sameImageName(wanted, current)) return { current, hasMoved: true };
+  if (hasLeftItsDisk(inactive, current, earlierTarget) && !sameImageName(wanted, current))
+    return { current, hasMoved: true };
   if (earlier === undefined) return { current, hasMoved: !sameSource(wanted, current) };
   if (stated === undefined) {
     // Policy now names the current image, or one of its backing images, which lacks the latest writes.
@@ -148,9 +153,24 @@ function isFormerImage(match: Match, matches: readonly Match[], disks: ReadonlyM
   return !keepsIt(match) && matches.some(keepsIt);
 }
 
-/** No policy moves such a disk, because an earlier one names the disk that it has left. */
-function hasMovedToPool(disk: XmlElement): boolean {
-  return [disk, ...backingChain(disk)].map(describeSource).some(isMovedVolume);
+/**
+ * Whether a restore or a move has put the disk on a new volume. No policy moves such a disk, because an earlier one
+ * names the disk that it has left. The volume's name shows that too, for a guest whose list an earlier release has lost.
+ */
+function hasLeftItsDisk(definition: XmlElement, disk: XmlElement, target: string): boolean {
+  const chain = [disk, ...backingChain(disk)].map(describeSource);
+  const isListed = leftDisks(definition).some((left) => left.target === target && !chain.includes(left.source));
+  return chain.some((place) => isMovedVolume(place) || (isListed && volumeNameIn(place) !== undefined));
+}
+
+/** Keeps the firmware state that a restore has moved away from a path of another guest. */
+function withKeptFirmware(definition: XmlElement, inactive: XmlElement): XmlElement {
+  const left = leftDisks(inactive);
+  return (left.length === 0 ? [] : firmwareLocations(definition)).reduce((result, { kind, path }) => {
+    const now = firmwareLocations(inactive).find((each) => each.kind === kind);
+    const isLeft = left.some(({ target, source }) => target === kind && source === path);
+    return isLeft && now !== undefined ? withFirmwareAt(result, kind, now.path) : result;
+  }, definition);
 }
 
 /** Describes how the current image differs from policy. Properties that policy does not state are ignored. */
@@ -175,12 +195,18 @@ function belowSnapshots(disk: XmlElement): readonly XmlElement[] {
   return chain.slice(1, other < 0 ? undefined : other + 1);
 }
 
+/** Returns the source of each disk that no policy moves, by its target. */
+export function settledDisks(definition: XmlElement): Readonly<Record<string, string>> {
+  const settled = [...writableDisks(definition)].filter(([target, disk]) => hasLeftItsDisk(definition, disk, target));
+  return Object.fromEntries(settled.map(([target, disk]) => [target, describeSource(disk)]));
+}
+
 /** Returns the disk drift of a guest built from `env_disk` or `env_baseline`, whose disks are never redefined. */
 export function volumeDrift(inactive: XmlElement, volume: string): readonly PolicyDrift[] {
   const [first] = writableDisks(inactive);
   if (first === undefined || usesDisk(inactive, volume)) return [];
   const [target, disk] = first;
-  if (hasMovedToPool(disk) || belowSnapshots(disk).map(describeSource).includes(volume)) return [];
+  if (hasLeftItsDisk(inactive, disk, target) || belowSnapshots(disk).map(describeSource).includes(volume)) return [];
   const remedy = "describe the guest with env_spec (`berth import NAME` writes it), or move the disk back";
   return [{ what: `${target} is on ${describeSource(disk)}, not on ${volume}`, remedy }];
 }

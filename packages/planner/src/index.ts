@@ -1,6 +1,7 @@
 /** Turns promises, ownership and the hypervisor's state into ordered steps, without side effects. */
 export * from "./applied-definition.ts";
 export * from "./definition-record.ts";
+export { settledDisks } from "./disk-drift.ts";
 export * from "./explain.ts";
 export { compareGuest, specRoot, statedText, withSync } from "./guest-comparison.ts";
 export { baselineFormat } from "./guest-definition.ts";

@@ -4,11 +4,12 @@ import {
   disksByTarget,
   newElement,
   volumeName,
+  withChild,
   writeXml,
   type XmlElement,
 } from "@berth/domain-xml";
 import { expect, test } from "vitest";
-import { keptImages } from "../src/disk-drift.ts";
+import { keptImages, settledDisks } from "../src/disk-drift.ts";
 
 const on = (name: string) =>
   newElement("domain", {}, [newElement("devices", {}, [diskDevice("vda", `/srv/${name}.qcow2`, "qcow2")])]);
@@ -30,6 +31,18 @@ test.each([
   const detached = newElement("domain", {}, [newElement("metadata", {}, [list]), newElement("devices")]);
   const { inPolicy, drift } = keptImages(on("old"), detached, detached);
   expect([writeXml(inPolicy(on("old"))).includes("old.qcow2"), drift.length === 0]).toEqual([isAttached, isAttached]);
+});
+
+test.each([
+  ["old", true],
+  [volumeName("db", "vda", "0123abcd"), false],
+])("a volume of any name is kept if the guest's list has left %s: %s", (left, isKept) => {
+  const name = volumeName("db", "vda", "0123abcd");
+  const entry = newElement("berth-left:disk", { target: "vda", source: `/srv/${left}.qcow2` });
+  const current = withChild(on(name), newElement("metadata", {}, [newElement("berth-left:disks", {}, [entry])]));
+  const { inPolicy } = keptImages(on("older"), on(name), current);
+  expect(writeXml(inPolicy(on("older")))).toContain(isKept ? name : "older.qcow2");
+  expect(settledDisks(current)).toEqual(isKept ? { vda: `/srv/${name}.qcow2` } : {});
 });
 
 const moved = volumeName("db", "vda", "0123abcd", true);

@@ -45,12 +45,14 @@ export function hasRecordedDisks(
 }
 
 /** Returns the recorded guest's disks, their backing images, and the disks that it has moved from. */
-export function knownPlaces({ xml, disks }: StateRecord): readonly string[] {
+export function knownPlaces(record: StateRecord): readonly string[] {
+  return [...record.disks.flatMap(({ source, backing }) => [source.place, ...backing]), ...leftPlaces(record)];
+}
+
+/** Returns the disks that a move to a pool or a restore has left. */
+export function leftPlaces({ xml }: StateRecord): readonly string[] {
   const parse = parseXml(xml);
-  return [
-    ...disks.flatMap(({ source, backing }) => [source.place, ...backing]),
-    ...(parse.ok ? leftDisks(parse.root) : []).map(({ source }) => source.replace(/^\w+:\/\/[^/]*\//, "")),
-  ];
+  return (parse.ok ? leftDisks(parse.root) : []).map(({ source }) => source.replace(/^\w+:\/\/[^/]*\//, ""));
 }
 
 /** Whether the promise names a disk that the recorded guest has had, or leaves all disks to its definition. */

@@ -55,6 +55,8 @@ export interface RecordExtension {
   readonly unopened?: readonly string[];
   /** The disks that policy has taken from the guest since its last run. Releases up to 0.4.0 ignore this list. */
   readonly detached?: readonly string[];
+  /** The last disks that the guest has had and left, other than merged overlays. Release 0.5.0 only keeps the list. */
+  readonly formerDisks?: readonly string[];
   /** A block job is writing to one of the backing images. */
   readonly isCommitting?: true;
   /** Overlays that the guest has left by a commit or a revert, and when each was last written. */

@@ -66,6 +66,8 @@ const errorConditions = [
   "FLEET_KEY_ABSENT",
   /** The guest has another job. Nothing was changed, so the request can be repeated. */
   "JOB_CONFLICT",
+  /** A guest command's plan is no longer the one that was confirmed. Nothing was changed. */
+  "PLAN_CHANGED",
   /** The request was sent, but its deadline has passed. The agent may only be busy. */
   "RESPONSE_LATE",
 ] as const;

@@ -3,6 +3,9 @@
  * failed download must be noticed before. A blank image is valid. Child processes read the file, with the rights of
  * this process, so that storage which hangs cannot block its threads.
  */
+import { backupFileRemedy, filesOfBackups } from "./backup-files.ts";
+import { diskHost } from "./classify.ts";
+import { backingChain } from "./inspect.ts";
 import { runTool, ToolError } from "./run-tool.ts";
 
 /** `base`: the backing image of a new disk. `copy`: the source of a new volume. `disk`: the guest uses the file itself. */
@@ -50,6 +53,8 @@ export async function inspectImage(request: ImageRequest, verifyMs = 600_000): P
   const start = await readStart(path);
   if ("is" in start) return start;
   const { header, size } = start;
+  const ofBackup = use === "copy" ? undefined : await backupProblem(path, formatOf(header) === "qcow2");
+  if (ofBackup !== undefined) return ofBackup;
   // Formats such as LUKS appear only in device XML, whose author has chosen them.
   if (use === "disk" && !["qcow2", "raw", undefined].includes(request.format))
     return { is: "usable", format: request.format ?? "", bytes: size, isVerified: true };
@@ -59,6 +64,16 @@ export async function inspectImage(request: ImageRequest, verifyMs = 600_000): P
   if (refusal !== undefined) return refusal;
   if (format === "raw") return { is: "usable", format, bytes: size, isVerified: true };
   return verify(path, format, header, verifyMs);
+}
+
+async function backupProblem(path: string, mayHaveBase: boolean): Promise<RefusedImage | undefined> {
+  const host = diskHost();
+  const [file] = await filesOfBackups([path, ...((mayHaveBase && (await backingChain(path, host))) || [])], host);
+  if (file === undefined) return undefined;
+  return refused(
+    file === path ? "belongs to a backup" : `is based on ${file}, which belongs to a backup`,
+    backupFileRemedy,
+  );
 }
 
 async function readStart(path: string): Promise<{ readonly header: Buffer; readonly size: number } | ImageVerdict> {

@@ -3,19 +3,81 @@
 import { dirname } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
 import { runTool, type ToolOptions } from "./run-tool.ts";
+import { copyTimeoutMs, type WatchOptions, watchWrites } from "./write-watch.ts";
 
 export interface ImageFile {
+  /** A file, a device, or any other name that QEMU opens. */
   readonly path: string;
   readonly format: string;
+  /** The options of QEMU's block layer that a guest's definition states beyond the path (`stated-image.ts`). */
+  readonly parts?: Readonly<Record<string, unknown>>;
+  /** Further arguments that a tool needs to open the image. */
+  readonly options?: readonly string[];
 }
 
 type OnProgress = (fraction: number) => void;
 
+interface Change extends WatchOptions {
+  readonly onProgress?: OnProgress;
+}
+
 const slow = { timeoutMs: 10 * 60_000 };
-export const copyTimeoutMs = 7 * 86_400_000;
 
 function qemuImg(args: readonly string[], options: ToolOptions = slow): Promise<string> {
   return runTool(["qemu-img", ...args], { package: "qemu-utils", ...options });
+}
+
+export function fileNode(filename: string) {
+  return { driver: filename.startsWith("/dev/") ? "host_device" : "file", filename };
+}
+
+export function nodeOf({ path, format, parts }: ImageFile) {
+  return { driver: format, file: fileNode(path), ...parts };
+}
+
+export function jsonName(node: object): string {
+  return `json:${JSON.stringify(node)}`;
+}
+
+export function nameOf(image: ImageFile): string {
+  return image.parts === undefined ? image.path : jsonName(nodeOf(image));
+}
+
+/** QEMU 10 decodes the socket in an `nbd+unix://` address twice, and QEMU 7 once, so no such address is used. */
+export function nbdImage(socket: string, name = ""): ImageFile {
+  const file = { driver: "nbd", server: { type: "unix", path: socket }, export: name };
+  return { path: jsonName({ driver: "raw", file }), format: "raw" };
+}
+
+/**
+ * Runs every qemu-img command that writes, and resolves only once all of its writes are durable. qemu-img exits with 0
+ * whatever fails while it closes an image. A watch notices a failed flush, and qcow2 prints a failed write of its tables.
+ * @param path the image that the command writes to
+ */
+export async function changeImage(path: string, args: readonly string[], change: Change = {}): Promise<void> {
+  const { onProgress, signal, creates } = change;
+  const options = { timeoutMs: onProgress ? copyTimeoutMs : slow.timeoutMs, ...(signal && { signal }) };
+  const onOutput = (text: string) => {
+    for (const [, percent] of text.matchAll(/\(([\d.]+)\/100%/g)) onProgress?.(Number(percent) / 100);
+  };
+  using watch = path.startsWith("/") ? await watchWrites(path, { ...options, creates }) : undefined;
+  // The agent's own priority is above that of the guests.
+  const program = onProgress ? (["nice", "-n", "20", "qemu-img"] as const) : (["qemu-img"] as const);
+  await runTool([...program, ...args], {
+    ...options,
+    onOutput,
+    package: "qemu-utils",
+    failsWith: /^(?:qemu-img: (?!warning: )|qcow2)/im,
+  }).finally(() => signal?.throwIfAborted());
+  await watch?.flush();
+}
+
+/**
+ * Returns the cache mode for an image that a crash would discard anyway. qemu-img then never flushes a file, so the only
+ * flush is the one whose result is checked. Network storage has no watch, so it gets no cache.
+ */
+export function newImageCache(path: string): readonly string[] {
+  return path.startsWith("/") ? ["-t", "unsafe"] : ["-t", "none", "-W"];
 }
 
 /** As QEMU lists an internal snapshot. */
@@ -26,12 +88,15 @@ export interface ImageSnapshot {
 }
 
 /** Works while a guest has the image open. `usedBytes` is what the top image occupies. */
-export async function sizes({ path, format }: ImageFile) {
-  const text = await qemuImg(["info", "--force-share", "--backing-chain", "--output=json", "-f", format, path], {});
-  const [top]: { "virtual-size": number; "actual-size"?: number }[] = JSON.parse(text);
-  const bytes = top?.["virtual-size"] ?? 0;
+export async function sizes(image: ImageFile) {
+  const { path, format } = image;
+  // This command opens no backing image, and rejects the description of one.
+  const name = nameOf(image.parts?.backing ? { ...image, parts: { ...image.parts, backing: null } } : image);
+  const text = await qemuImg(["info", "--force-share", "--output=json", "-f", format, name], {});
+  const top: { "virtual-size": number; "actual-size"?: number } = JSON.parse(text);
+  const bytes = top["virtual-size"];
   // A block device reports that it occupies nothing.
-  return { bytes, usedBytes: path.startsWith("/dev/") ? bytes : (top?.["actual-size"] ?? bytes) };
+  return { bytes, usedBytes: path.startsWith("/dev/") ? bytes : (top["actual-size"] ?? bytes) };
 }
 
 /** Returns the images below a qcow2 image, topmost first. */
@@ -42,8 +107,8 @@ export async function backingFiles(path: string): Promise<readonly ImageFile[]> 
 }
 
 /** Returns the size of an uncompressed qcow2 copy. Holes count as data if the file system does not report them. */
-export async function copyBytes({ path, format }: ImageFile): Promise<number> {
-  const args = ["measure", "--force-share", "--output=json", "-f", format, "-O", "qcow2", path];
+export async function copyBytes(image: ImageFile): Promise<number> {
+  const args = ["measure", "--force-share", "--output=json", "-f", image.format, "-O", "qcow2", nameOf(image)];
   return JSON.parse(await qemuImg(args)).required;
 }
 
@@ -59,63 +124,63 @@ export async function freeBytes(directory: string): Promise<number> {
   return Number(blocks) * Number(size);
 }
 
-/** Replaces an existing file, unless a process has it open as an image. */
-export async function create(path: string, from: number | ImageFile): Promise<void> {
-  const args = typeof from === "number" ? [path, String(from)] : ["-b", from.path, "-F", from.format, path];
-  await qemuImg(["create", "-f", "qcow2", ...args]);
-  await runTool(["sync", path], slow);
+/** Creates an empty overlay without opening its base. Replaces an existing file, unless a process has it open. */
+export function createOverlay(path: string, base: ImageFile, bytes: number, layout: readonly string[] = []) {
+  const args = ["create", "-f", "qcow2", ...layout, "-u", "-b", base.path, "-F", base.format, path, String(bytes)];
+  return changeImage(path, args, { creates: true });
 }
 
 /** Removes the dirty bitmaps of a qcow2 image that no process has open. */
 export async function removeBitmaps(path: string): Promise<void> {
   const info = JSON.parse(await qemuImg(["info", "--output=json", "-f", "qcow2", path]));
   for (const { name } of info["format-specific"].data.bitmaps ?? [])
-    await qemuImg(["bitmap", "--remove", "-f", "qcow2", "--", path, name]);
+    await changeImage(path, ["bitmap", "--remove", "-f", "qcow2", "--", withoutBacking(path), name]);
+}
+
+/** Names a qcow2 image for a command that reads no data. Its header may name a base that is elsewhere by now. */
+export function withoutBacking(path: string): string {
+  return nameOf({ path, format: "qcow2", parts: { backing: null } });
 }
 
 /** qemu-img refuses to shrink an image. */
-export async function grow({ path, format }: ImageFile, bytes: number): Promise<void> {
+export async function grow(image: ImageFile, bytes: number): Promise<void> {
+  const { path, format } = image;
   if (format === "luks") {
     // qemu-img would need the key. The data fills the file after the header, so the file can grow as a raw image.
     const raw = { path, format: "raw" };
-    return grow(raw, bytes + (await sizes(raw)).bytes - (await sizes({ path, format })).bytes);
+    return grow(raw, bytes + (await sizes(raw)).bytes - (await sizes(image)).bytes);
   }
-  await qemuImg(["resize", "-f", format, path, String(bytes)]);
+  await changeImage(path, ["resize", "-f", format, nameOf(image), String(bytes)]);
 }
 
-/** The copy is one qcow2 image, which depends on no backing image. */
+/** Creates one qcow2 image, which depends on no backing image. @param layout further options of `qemu-img convert` */
 export function copy(
-  { path, format }: ImageFile,
+  from: ImageFile,
   to: string,
   onProgress: OnProgress,
   signal: AbortSignal,
+  layout: readonly string[] = [],
 ): Promise<void> {
-  return transfer(["convert", "-p", "-f", format, "-O", "qcow2", path, to], onProgress, signal);
+  const options = [...(from.options ?? []), ...newImageCache(to), ...layout];
+  const args = ["convert", "-p", ...options, "-f", from.format, "-O", "qcow2", nameOf(from), to];
+  return changeImage(to, args, { onProgress, signal, creates: true });
 }
 
-/** Copies into an existing volume that reads as zeros. Each `options` has the arguments that open its image. */
+/** Copies into a new volume that reads as zeros. */
 export function copyInto(
-  from: ImageFile & { readonly options?: readonly string[] },
-  to: typeof from,
+  from: ImageFile,
+  to: ImageFile,
   onProgress: OnProgress,
   signal: AbortSignal,
   bytesPerSecond?: number,
 ): Promise<void> {
   const rate = bytesPerSecond === undefined ? [] : ["-r", String(bytesPerSecond)];
-  const options = [
-    ...(from.options ?? []),
-    ...(to.options ?? []),
-    ...rate,
-    "-n",
-    "--target-is-zero",
-    "-t",
-    "writeback",
-  ];
-  return transfer(
-    ["convert", "-p", ...options, "-f", from.format, "-O", to.format, from.path, to.path],
+  const options = [...(from.options ?? []), ...(to.options ?? []), ...rate, ...newImageCache(to.path)];
+  const images = ["-f", from.format, "-O", to.format, nameOf(from), to.path];
+  return changeImage(to.path, ["convert", "-p", ...options, "-n", "--target-is-zero", ...images], {
     onProgress,
     signal,
-  );
+  });
 }
 
 /** Finds an image's format. @throws AgentError if it refers to other files, whose contents a copy would hand to a guest */
@@ -132,37 +197,19 @@ export async function standalone(path: string): Promise<ImageFile> {
   );
 }
 
-/** Writes a qcow2 overlay's data into its base, and leaves the overlay unchanged. */
-export async function commit(
-  filename: string,
-  base: ImageFile,
-  onProgress: OnProgress,
-  signal: AbortSignal,
-): Promise<void> {
-  // qemu-img follows the header, which may name another image than the guest's definition does.
-  const [named] = await backingFiles(filename);
-  if (named?.path !== base.path || named.format !== base.format)
-    throw new AgentError(
-      "REFUSED",
-      `the overlay does not name ${base.path} as its base; merge it while the guest runs`,
-    );
-  await transfer(["commit", "-p", "-d", "-t", "writeback", "-f", "qcow2", filename], onProgress, signal);
-  await runTool(["sync", base.path], slow);
+/** Writes a qcow2 overlay's data into `base`, whichever image its header names, and leaves the overlay unchanged. */
+export function commit(path: string, base: ImageFile, onProgress: OnProgress, signal: AbortSignal): Promise<void> {
+  const overlay = nameOf({ path, format: "qcow2", parts: { backing: nodeOf(base) } });
+  // The base is the guest's only copy, so its writes keep the order that a power cut needs.
+  return changeImage(base.path, ["commit", "-p", "-d", "-t", "writeback", "-f", "qcow2", overlay], {
+    onProgress,
+    signal,
+  });
 }
 
 /** Changes only the name of a qcow2 overlay's base. */
-export async function rebase(path: string, base: ImageFile): Promise<void> {
-  await qemuImg(["rebase", "-u", "-f", "qcow2", "-b", base.path, "-F", base.format, path]);
-  await runTool(["sync", path], slow);
-}
-
-export async function transfer(args: readonly string[], onProgress: OnProgress, signal: AbortSignal): Promise<void> {
-  const onOutput = (text: string) => {
-    for (const [, percent] of text.matchAll(/\(([\d.]+)\/100%/g)) onProgress(Number(percent) / 100);
-  };
-  // The agent's own priority is above that of the guests.
-  const command = ["nice", "-n", "20", "qemu-img", ...args] as const;
-  await runTool(command, { timeoutMs: copyTimeoutMs, onOutput, signal }).finally(() => signal.throwIfAborted());
+export function rebase(path: string, base: ImageFile): Promise<void> {
+  return changeImage(path, ["rebase", "-u", "-f", "qcow2", "-b", base.path, "-F", base.format, path]);
 }
 
 /** Creates a qcow2 image and its directory with the modes that a storage pool of libvirt would give them. */
@@ -170,7 +217,7 @@ export async function createVolume(path: string, bytes: number, backing?: ImageF
   const script = 'umask 066 && mkdir -p "$1" && : > "$2"';
   await runTool(["sh", "-c", script, "sh", dirname(path), path], slow);
   const base = backing === undefined ? [] : ["-b", backing.path, "-F", backing.format];
-  await qemuImg(["create", "-f", "qcow2", ...base, path, String(bytes)]);
+  await changeImage(path, ["create", "-f", "qcow2", ...base, path, String(bytes)]);
 }
 
 /** Whether the directory exists, and this process may not change it. */

@@ -11,6 +11,7 @@ export type {
   StoreState,
 } from "./backend.ts";
 export { canHang, isRemoteMount, storageBackends } from "./backend-table.ts";
+export { backupFileRemedy, filesOfBackups, hasBackupFolderName } from "./backup-files.ts";
 export type { BlockDevice } from "./block-device.ts";
 export { acquireDisk, cachedMetadataOf, sharedPoolOf } from "./cached-metadata.ts";
 export {
@@ -57,6 +58,7 @@ export {
   statPaths,
 } from "./inspect.ts";
 export { listedGroups } from "./lvm/volume-listing.ts";
+export { isMergedInto } from "./merge-check.ts";
 export { MountProbes } from "./mount-probes.ts";
 export { type Mount, parseMounts } from "./mounts.ts";
 export { isOnReplica, openFiles, type WritableFile, writableFiles } from "./open-files.ts";
@@ -64,6 +66,7 @@ export { runTool, ToolError } from "./run-tool.ts";
 export { ScsiReservations } from "./scsi/reservations.ts";
 export { isOnScsiUnits, type ScsiUnit, scsiUnitsOf } from "./scsi/scsi-units.ts";
 export * as snapshotFiles from "./snapshot-files.ts";
+export { layoutParts, statedImage } from "./stated-image.ts";
 export type { StorageUser } from "./storage-user.ts";
 export { serversOfStore } from "./stores.ts";
 export {
@@ -76,3 +79,4 @@ export {
 export { endToolsOn, toolsWith } from "./tool-processes.ts";
 export { withToolSupervisor } from "./tool-supervisor.ts";
 export { markUnfinished, unfinishedCopyProblem, unfinishedMarkPath, unmarkUnfinished } from "./unfinished-copy.ts";
+export { WriteFailure, type WriteWatch, watchWrites } from "./write-watch.ts";

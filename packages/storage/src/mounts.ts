@@ -46,7 +46,7 @@ export function readMounts(pid: number | "self" = "self"): readonly Mount[] {
   return lastRead.mounts;
 }
 
-function unescapeOctal(field: string): string {
+export function unescapeOctal(field: string): string {
   return field.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
 }
 

@@ -6,8 +6,8 @@ import { asStorageUser } from "./storage-user.ts";
 import { type ToolSupervisor, toolSupervisor } from "./tool-supervisor.ts";
 
 export interface ToolOptions {
-  /** Standard input. Use it for secrets, which would be visible as arguments. */
-  readonly input?: string | Uint8Array;
+  /** Standard input. Use it for secrets, which would be visible as arguments. A promise keeps it open until then. */
+  readonly input?: string | Uint8Array | Promise<string>;
   readonly env?: Readonly<Record<string, string>>;
   /** @default 10 s */
   readonly timeoutMs?: number;
@@ -15,6 +15,9 @@ export interface ToolOptions {
   readonly package?: string;
   /** Receives the standard output as it arrives. */
   readonly onOutput?: (text: string) => void;
+  /** Matches the error output of a program that has failed, although its exit code is 0. */
+  readonly failsWith?: RegExp;
+  /** The call rejects with the signal's reason. */
   readonly signal?: AbortSignal;
 }
 
@@ -42,7 +45,7 @@ const outputCharsMax = 4 * 1024 * 1024;
 
 export const runTool: RunTool = (
   [program, ...args],
-  { input, env, timeoutMs = 10_000, package: name, onOutput, signal: abort } = {},
+  { input, env, timeoutMs = 10_000, package: name, onOutput, failsWith, signal: abort } = {},
 ) => {
   const { promise, resolve, reject } = Promise.withResolvers<string>();
   const output = { stdout: "", stderr: "" };
@@ -65,13 +68,17 @@ export const runTool: RunTool = (
       if (output[stream].length < outputCharsMax) output[stream] += text;
       if (stream === "stdout") onOutput?.(text);
     });
-  child.stdin?.on("error", () => {}).end(input);
+  const stdin = child.stdin?.on("error", () => {});
+  if (input instanceof Promise) void input.then((text) => stdin?.end(text));
+  else stdin?.end(input);
   child.on("error", ({ code, message }: NodeJS.ErrnoException) => {
+    if (abort?.aborted) return reject(abort.reason);
     const remedy = code === "ENOENT" && name !== undefined ? `: install the package ${name}` : "";
     fail(`cannot be run (${code ?? message})${remedy}`, "missing");
   });
   child.on("close", (code, signal) => {
-    if (code === 0) resolve(output.stdout);
+    if (code === 0 && failsWith?.test(output.stderr)) fail("has reported an error", code);
+    else if (code === 0) resolve(output.stdout);
     else if (code === null) fail(`was terminated by ${signal}`, "signal");
     else fail(`failed with exit code ${code}`, code);
   });

@@ -1,7 +1,8 @@
 /** The file operations of snapshots. As in `image-files.ts`, they run in child processes. */
 import { dirname } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
-import { create, type ImageFile, rename, snapshotsIn } from "./image-files.ts";
+import * as imageFiles from "./image-files.ts";
+import { changeImage, type ImageFile, rename, snapshotsIn, withoutBacking } from "./image-files.ts";
 import { runTool, ToolError } from "./run-tool.ts";
 
 const slow = { timeoutMs: 10 * 60_000 };
@@ -39,8 +40,8 @@ export async function removeWithDirectory(path: string): Promise<void> {
 }
 
 /** Prepares the contents with which {@link overwriteWithDraft} will empty the overlay at `path`. */
-export function draftEmptyOverlay(path: string, base: ImageFile): Promise<void> {
-  return create(`${dirname(path)}/draft`, base);
+export async function draftEmptyOverlay(path: string, base: ImageFile): Promise<void> {
+  await imageFiles.createOverlay(`${dirname(path)}/draft`, base, (await imageFiles.sizes(base)).bytes);
 }
 
 /** Keeps the file and its identity, also after a failure. `qemu-img create` would remove it when the storage is full. */
@@ -69,8 +70,7 @@ export async function createOverlay(path: string, base: ImageFile, directory: st
     const hasSubclusters = info["format-specific"]?.data["extended-l2"] === true;
     const layout =
       base.format === "qcow2" ? ["-o", `cluster_size=${info["cluster-size"]},extended_l2=${hasSubclusters}`] : [];
-    const backing = ["-u", "-b", base.path, "-F", base.format];
-    await qemuImg("create", "-f", "qcow2", ...layout, ...backing, draft, String(info["virtual-size"]));
+    await imageFiles.createOverlay(draft, base, info["virtual-size"], layout);
     await shell('for tool in touch chmod chown; do $tool --reference="$2" "$1"; done; sync "$1"', draft, base.path);
     await move(draft, path);
     return true;
@@ -89,7 +89,7 @@ export async function createOverlay(path: string, base: ImageFile, directory: st
  */
 export async function createBarrier(path: string, image: string, directory: string): Promise<void> {
   const draft = `${directory}/draft`;
-  await qemuImg("create", "-f", "qcow2", "-u", "-b", image, "-F", "qed", draft, "1M");
+  await imageFiles.createOverlay(draft, { path: image, format: "qed" }, 2 ** 20);
   await shell('touch -d "5 years" "$1"; sync "$1"', draft);
   await move(draft, path);
 }
@@ -104,15 +104,9 @@ export async function requireExclusive(path: string): Promise<void> {
 export async function applySnapshot(path: string, name: string): Promise<void> {
   const id = (await snapshotsIn(path)).find((each) => each.name === name)?.id;
   if (id === undefined) throw new AgentError("OPERATION_FAILED", `${path} has no snapshot ${name}`);
-  await qemuImg("snapshot", "-a", id, withoutBacking(path));
-  await runTool(["sync", path], slow);
+  await changeImage(path, ["snapshot", "-a", id, withoutBacking(path)]);
 }
 
-export async function deleteSnapshot(path: string, name: string): Promise<void> {
-  await qemuImg("snapshot", "-d", name, withoutBacking(path));
-}
-
-/** An image that was moved would not find a backing image with a relative name. */
-function withoutBacking(filename: string): string {
-  return `json:${JSON.stringify({ driver: "qcow2", backing: null, file: { driver: "file", filename } })}`;
+export function deleteSnapshot(path: string, name: string): Promise<void> {
+  return changeImage(path, ["snapshot", "-d", name, withoutBacking(path)]);
 }

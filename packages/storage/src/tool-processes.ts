@@ -8,14 +8,16 @@ import { probeName } from "./probe-process.ts";
 const writers = ["qemu-img", "nice", "sh", "cp", "blkdiscard", "setpriv"];
 const exitTimeoutMs = 30_000;
 
-/** Returns the processes of image tools that have all of these arguments. */
+/** Returns the processes of image tools that have all of these arguments, alone or in the description of an image. */
 export function toolsWith(...args: readonly string[]): readonly number[] {
   return readdirSync("/proc")
     .map(Number)
     .filter((pid) => {
       if (!(pid > 0 && writers.includes(readAttribute(`/proc/${pid}/comm`) ?? ""))) return false;
       const given = readAttribute(`/proc/${pid}/cmdline`)?.split("\0") ?? [];
-      return !given.includes(probeName) && args.every((each) => given.includes(each));
+      const isGiven = (arg: string) =>
+        given.some((word) => word === arg || (word.startsWith("json:") && word.includes(JSON.stringify(arg))));
+      return !given.includes(probeName) && args.every(isGiven);
     });
 }
 

@@ -20,8 +20,14 @@ const variables = (guest: string) => `$(virsh dumpxml ${guest} | sed -n 's|.*>\\
 
 test("nothing is backed up before the set-up, which needs one directory on all hosts", async () => {
   expect(await backups.refusal("backup create db")).toContain("backups are not set up");
-  const local = await backups.refusal(`backup setup /run --key-file ${backups.keyFile}`);
+  await backups.onAll("mkdir /run/own");
+  const local = await backups.refusal(`backup setup /run/own --key-file ${backups.keyFile}`);
   expect(local).toMatch(/On h2: .* is missing or unreadable/);
+  expect(
+    await backups.site.sh(
+      `find /run/own /var/lib/berth ${backups.site.fleet.folder} -maxdepth 1 -path '/run/own/*' -o -name '*recovery*'`,
+    ),
+  ).toBe("");
   await backups.site.setUpBackups();
   await expect.poll(() => backups.berth("status"), soon).toMatch(/Backups +2 pending/);
 });
@@ -78,11 +84,7 @@ test("a copy runs beside its original, from an earlier backup", async () => {
 });
 
 test("a deleted guest comes back as it was, and a new guest of its name does not take its backups over", async () => {
-  const create = `--image ${nasPath}/base/halt.qcow2 --ssh-key ${nasPath}/base/key.pub --disk 2M --memory 64M --cpus 1`;
-  const createBlog = async () => {
-    await backups.berth(`new blog --push ${create} --bridge br0 --host h2|h3`);
-    await backups.runs("blog");
-  };
+  const createBlog = () => backups.create("blog");
   await createBlog();
   await backups.site.write("blog", 0, 5, 1);
   await backups.berth("backup create blog");
@@ -173,7 +175,7 @@ test("the export of a killed agent ends, and so does one whose scratch space run
   await host.start("agent");
   expect((await killed).output).toContain("interrupted");
 
-  await host.libvirtd.run("sh", "-ec", "mkdir /run/scratch; mount -t tmpfs -o size=100M,mode=755 scratch /run/scratch");
+  await backups.onAll("mkdir /run/scratch; mount -t tmpfs -o size=100M,mode=755 scratch /run/scratch");
   await backups.berth(`backup setup ${directory} --scratch /run/scratch`);
   const short = terminal.run("backup create db");
   await expect.poll(() => backups.isExported("db"), soon).toBe(true);

@@ -1,7 +1,9 @@
 /** The fleet of the job tests, with a backup directory and a way to keep every copy from ending. */
+
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { BackupItem } from "@berth/agent/status/items/backup-items";
 import { expect } from "vitest";
+import { osXml } from "../../differential/guest.ts";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
 import type { Command } from "../jobs/commands.ts";
 import { blockBytes, Site } from "../jobs/site.ts";
@@ -35,6 +37,43 @@ export class BackupSite {
     const { code, output } = await this.site.client(this.site.signer).run(line);
     expect(code, output).not.toBe(0);
     return output;
+  }
+
+  /** Runs a script on every host. */
+  async onAll(script: string): Promise<void> {
+    for (const { libvirtd } of this.site.fleet.hosts) await libvirtd.run("sh", "-ec", script);
+  }
+
+  /** Starts a guest with virsh on h2, and has the fleet adopt it. */
+  async adopt(guest: string, devices: string, firmware: "bios" | "uefi" = "bios", edit = (xml: string) => xml) {
+    const file = `${this.site.fleet.folder}/adopted.xml`;
+    const xml = `<domain type='qemu'><name>${guest.replaceAll("&", "&amp;")}</name><memory unit='MiB'>16</memory>${osXml(firmware)}
+      <devices><controller type='usb' model='none'/><memballoon model='none'/>${devices}</devices></domain>`;
+    writeFileSync(file, edit(xml));
+    for (const words of [
+      ["define", file],
+      ["start", guest],
+    ])
+      await this.site.owner.libvirtd.run("virsh", ...words);
+    await expect.poll(() => this.berth(`import ${guest} --host h2|h3 --push`), soon).toBeDefined();
+    await expect.poll(() => this.berth(`explain ${guest}`), soon).toContain("h2 owns it");
+  }
+
+  /** Creates a guest whose disk has the path that its name gives it, and starts with the blocks `250 0 0`. */
+  async create(guest: string, options = ""): Promise<void> {
+    const image = `--image ${nasPath}/base/halt.qcow2 --ssh-key ${nasPath}/base/key.pub`;
+    await this.berth(
+      `new ${guest} --push ${image} --disk 2M --memory 64M --cpus 1 --bridge br0 --host h2|h3${options}`,
+    );
+    await this.runs(guest);
+  }
+
+  /** Pulls the policy, applies a script of sed to it, and pushes it. */
+  async editPolicy(script: string): Promise<string> {
+    await this.site.sh("rm -rf /run/site");
+    await this.berth("policy pull /run/site");
+    await this.site.signer.libvirtd.run("sh", "-ec", 'sed -i -E "$0" /run/site/*.cf', script);
+    return this.berth("policy push /run/site --wait --yes");
   }
 
   /** Makes the daily backups begin within a minute. */

@@ -95,7 +95,9 @@ test("a rebuilt fleet restores the guests whose disks are lost, and replaces no 
 });
 
 test("status reports a scheduled backup that fails", async () => {
+  await backups.onAll("mkdir -m 755 /run/missing");
   await backups.scheduleSoon(" --scratch /run/missing");
+  await backups.onAll("rmdir /run/missing");
   await expect
     .poll(() => backups.findings(), soon)
     .toMatch(/BACKUP_OVERDUE: .*kept was last backed up .*\/run\/missing/);

@@ -120,3 +120,12 @@ it("brings up a clone that policy keeps down, and resets it", async () => {
   await click("#guest [name=Reset]");
   await proceed(/will be reset/);
 });
+
+it("deletes no disk that was attached after the dry run", async () => {
+  await fill("Delete", { "--disks": true });
+  await textOf(":modal [role=status]").toContain("Nothing has changed yet");
+  run("qemu-img create -f qcow2 /srv/payroll.qcow2 1M; berth attach web3 --disk /srv/payroll.qcow2");
+  await click(":modal [name=proceed]");
+  await textOf(":modal").toMatch(/the plan has changed.*payroll.*The command failed/s);
+  expect(run("ls /srv/payroll.qcow2; virsh domstate web3")).toMatch(/^\/srv\/payroll.qcow2\nrunning/);
+});

@@ -114,6 +114,12 @@ describe("the Debian package on a host with systemd and running guests", () => {
     await executing();
   }, 300_000);
 
+  it("lets the agent see the operator's files in /tmp and /var/tmp", () => {
+    const root = "/proc/$(systemctl show --value -p MainPID berth-agent)/root";
+    const script = `for file in /tmp/medium /var/tmp/medium; do echo $file > $file; cat ${root}$file; done`;
+    expect(host.must(script)).toBe("/tmp/medium\n/var/tmp/medium\n");
+  });
+
   it("upgrades while both guests keep running, and the hook and the CLI work throughout", async () => {
     const before = release();
     await undisturbed(() => host.must("dpkg -i /share/second.deb"));

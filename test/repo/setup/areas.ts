@@ -100,16 +100,18 @@ export const areas: Readonly<Record<string, Area>> = {
       "packages/cli/src/guests/",
       "deploy/examples/backup/",
     ],
-    suites: ["disks", "tasks", "interruptions", "life", "everyday", "vm"],
+    suites: ["copies", "disks", "tasks", "interruptions", "life", "everyday", "vm"],
     gate: [
       "test/fleet/disks/{backup,commands,dissolve,failover,interruptions,removed-host,reused-names,volumes}.system.test.ts",
+      "test/fleet/disks/failed-flush.system.test.ts",
+      "packages/storage/test/failed-writes.system.test.ts",
       "test/fleet/jobs/{checks,leftovers,new-disks}.system.test.ts",
     ],
   },
   backups: {
     sources: [...inAgent("backups", "jobs"), "packages/records/src/backups/", "packages/storage/src/backups/"],
     suites: ["backups"],
-    gate: ["test/fleet/backups/backups.system.test.ts"],
+    gate: ["test/fleet/backups/{backups,confirmations,restores,storage}.system.test.ts"],
   },
   lifetime: {
     sources: inPackages("agent", "claims", "cli", "dead-man", "planner", "records", "storage"),

@@ -151,6 +151,10 @@ const table = {
     obstacle: () => (existsSync("/dev/fuse") ? undefined : "there is no /dev/fuse"),
     packages: { bindfs: "/usr/bin/bindfs" },
   },
+  loop: {
+    obstacle: () => (existsSync("/dev/loop-control") ? undefined : "there are no loop devices"),
+    packages: { e2fsprogs: "/usr/sbin/mkfs.ext4" },
+  },
   virtnbdbackup: { packages: { virtnbdbackup: "/usr/bin/virtnbdbackup" } },
   shellcheck: { packages: { shellcheck: "/usr/bin/shellcheck" } },
   strace: { packages: { strace: "/usr/bin/strace" } },
@@ -258,6 +262,7 @@ export const taggedPrerequisites = [
   "faketime",
   "fuse",
   "gcc",
+  "loop",
   "shellcheck",
   "strace",
   "systemd",

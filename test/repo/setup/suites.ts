@@ -38,6 +38,11 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["test/bench/bench.system.test.ts", "test/bench/soak.integration.test.ts"],
     needs: ["libvirt", "cfengine", "dpkg", "time", "fuse", "borg"],
   },
+  copies: {
+    description: "every command that copies a disk, on storage that fails early, late or only at the last flush",
+    files: ["test/fleet/disks/failed-*.system.test.ts"],
+    needs: ["libvirt", "fuse", "loop"],
+  },
   cost: {
     description: "the calls, evaluations, ballots, syncs and snapshots of one change, against committed counts",
     files: ["test/cost/*.test.ts"],

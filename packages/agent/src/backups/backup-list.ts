@@ -1,4 +1,4 @@
-import { type Backup, GuestBackups } from "@berth/records/backups/catalog";
+import { type Backup, GuestBackups, type GuestIdentity } from "@berth/records/backups/catalog";
 import { backupsNamed } from "@berth/records/backups/restore-rules";
 import * as z from "zod";
 import type { BackupItem } from "../status/items/backup-items.ts";
@@ -21,18 +21,27 @@ export async function listBackups(
   const directory = store.directory(from, fleet);
   const catalog = await directory.catalog();
   const byUuid = GuestBackups.byUuid(catalog);
-  const identityOf = (name: string | undefined) =>
-    name === undefined || fleet ? undefined : store.guest(name)?.identity;
-  const lastOfEach = ({ all }: GuestBackups) =>
-    all.filter((each) => each === all.find(({ series }) => series === each.series));
+  const identities = new Map<string, GuestIdentity | undefined>();
+  const identityOf = (name: string | undefined) => {
+    if (name === undefined || fleet) return undefined;
+    if (!identities.has(name)) identities.set(name, store.guest(name)?.identity);
+    return identities.get(name);
+  };
+  const holders = new Map<string, string | undefined>();
+  const holderOf = (uuid: string) => {
+    if (!holders.has(uuid)) holders.set(uuid, store.nameOf(uuid));
+    return identityOf(holders.get(uuid));
+  };
+  const lastOfEach = ([uuid, backups]: [string, GuestBackups]) =>
+    backups.byOwner(holderOf(uuid)).flatMap(([last]) => last ?? []);
   const chosen =
     guest === undefined
-      ? [...byUuid.values()].flatMap(lastOfEach).sort((a, b) => a.guest.localeCompare(b.guest) || a.serial - b.serial)
+      ? [...byUuid].flatMap(lastOfEach).sort((a, b) => a.guest.localeCompare(b.guest) || a.serial - b.serial)
       : backupsNamed(catalog, { guest, identity: identityOf(guest) }).toReversed();
   return chosen.map((backup: Backup): BackupItem => {
     const backups = byUuid.get(backup.uuid) as GuestBackups;
     const [problem = null, present] = [backups.problemOf(backup), identityOf(guest ?? backup.guest)];
-    const identity = present?.uuid === backup.uuid ? present : identityOf(store.nameOf(backup.uuid));
+    const identity = present?.uuid === backup.uuid ? present : holderOf(backup.uuid);
     return {
       guest: backup.guest,
       name: backup.name,
@@ -41,7 +50,7 @@ export async function listBackups(
       bytes: Object.values(backup.files).reduce((sum, { bytes }) => sum + bytes, 0),
       state: problem !== null ? "damaged" : backups.isVerified(backup) ? "verified" : "unverified",
       problem,
-      of_present_guest: identity !== undefined && backups.of(identity).includes(backup),
+      of_present_guest: identity !== undefined && backups.isOf(identity, backup),
       left_out: backup.leftOut,
       path: directory.pathOf(backup),
     };

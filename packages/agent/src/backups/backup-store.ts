@@ -1,24 +1,30 @@
 /** This host's access to the backup directory and to the recovery key. */
-import { randomUUID } from "node:crypto";
+
 import type { GuestId, HostId } from "@berth/claims";
 import type { GuestPromise } from "@berth/model";
-import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { AgentError } from "@berth/runtime/agent-error";
 import type { BackupPlan } from "@berth/runtime/config/backup-plan";
-import { type FleetSetting, fleetValues } from "@berth/runtime/config/fleet-settings";
-import { BackupDirectory } from "@berth/storage/backups";
-import type { HostContext, Membership } from "../core/host-context.ts";
-import type { Rpc } from "../core/rpc.ts";
+import type { FleetSetting } from "@berth/runtime/config/fleet-settings";
+import { BackupDirectory, type FolderProof } from "@berth/storage/backups";
+import type { Membership } from "../core/host-context.ts";
 import { firstKey } from "../policy/creation-tag.ts";
-import type { SettingsService } from "../settings/settings-service.ts";
+import { isSharedPath } from "../policy/shared-path.ts";
 import type { CoverageItem } from "../status/items/backup-items.ts";
-import type { backupCalls } from "./backup-calls.ts";
+import { FetchedFirmware } from "./fetched-firmware.ts";
 import { type IdentityDependencies, knownGuest, promisedGuests, whyExcluded } from "./guest-identity.ts";
-import { fleetFolder, messageKey, type RecoveryKey, type SealContext, storedRecoveryKey } from "./recovery-key.ts";
+import {
+  fleetFolder,
+  messageKey,
+  type RecoveryKey,
+  sourceFolder,
+  storedRecoveryKey,
+  tpmContext,
+} from "./recovery-key.ts";
+import type { BackupSource } from "./saved-guest.ts";
+import { answerSetUpCheck, checkSetUp, type SetUpDependencies } from "./set-up-check.ts";
 
-interface Dependencies extends IdentityDependencies, Pick<HostContext, "home"> {
+interface Dependencies extends IdentityDependencies, SetUpDependencies {
   readonly membership: Membership;
-  readonly settings: Pick<SettingsService, "values" | "requireAuthentic">;
-  readonly jobRpc: Pick<Rpc<typeof backupCalls, "job-call", "job-answer">, "call" | "register">;
 }
 
 /** The part of an unfinished job that concerns backups. */
@@ -27,14 +33,8 @@ export interface OpenJob {
   readonly command: string;
   readonly guests: readonly GuestId[];
   readonly origin: HostId;
+  readonly hasBegun: boolean;
   readonly steps: readonly { readonly task?: { readonly kind: string; readonly source?: BackupSource } | undefined }[];
-}
-
-/** Names one backup. `root` is the folder of its fleet. */
-export interface BackupSource {
-  readonly root: string;
-  readonly uuid: string;
-  readonly name: string;
 }
 
 /** An operator may take this long between a dry run and the command. */
@@ -43,6 +43,7 @@ const loanMs = 3_600_000;
 export class BackupStore {
   /** The job services set this. */
   openJobs: () => readonly OpenJob[] = () => [];
+  readonly firmware: FetchedFirmware;
   readonly #deps: Dependencies;
   /** The keys that operators have given for restores, by job. They are never stored. */
   readonly #loans = new Map<string, { readonly key: RecoveryKey; readonly source: BackupSource }>();
@@ -50,8 +51,16 @@ export class BackupStore {
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
+    this.firmware = new FetchedFirmware(dependencies.home.stateDir, this);
     dependencies.jobRpc.register({
-      checkBackups: (_from, request) => this.#checkHere(request).then(() => ({})),
+      checkBackups: (_from, request) => answerSetUpCheck(dependencies, this, request),
+      fetchFirmware: async (from, { id, source }) => {
+        const job = this.openJobs().find((each) => each.id === id);
+        // A host that has not learned of the job cannot ask its origin for the key.
+        if (job === undefined || !this.#guestHosts().includes(from))
+          throw new AgentError("NOT_AUTHORISED", `${dependencies.home.self} knows no such restore`);
+        return this.firmware.fetch(id, source).then(() => ({}));
+      },
       tpmKey: (from, { id, ephemeral }) => ({ key: this.#tpmKey(from, id, ephemeral) }),
     });
   }
@@ -70,10 +79,21 @@ export class BackupStore {
 
   /** Returns this fleet's folder, or that of the fleet whose key is given. @throws AgentError REFUSED */
   directory(from?: string, key?: Pick<RecoveryKey, "fleet" | "foundingKey">): BackupDirectory {
-    const path = fleetFolder(from ?? this.requirePlan().directory, key ?? this.#identity());
-    if (from !== undefined || key !== undefined) return new BackupDirectory(path);
-    if (this.#own?.path !== path) this.#own = new BackupDirectory(path);
+    const fleet = key ?? this.#identity();
+    const path = from === undefined ? fleetFolder(this.requirePlan().directory, fleet) : sourceFolder(from, fleet);
+    if (this.plan === undefined || path !== this.folderIn(this.plan.directory)) return new BackupDirectory(path);
+    if (this.#own?.path !== path) this.#own = new BackupDirectory(path, () => this.#proofOf(path));
     return this.#own;
+  }
+
+  folderIn(directory: string): string {
+    return fleetFolder(directory, this.#identity());
+  }
+
+  /** A refused set-up of release 0.5.0 could leave a folder below an empty mount point, where no other host writes. */
+  #proofOf(path: string): FolderProof | undefined {
+    if (this.plan?.id !== undefined) return { setUp: this.plan.id };
+    return isSharedPath(path) || this.#guestHosts().length < 2 ? undefined : { besides: this.#deps.home.self };
   }
 
   isOwnKey({ foundingKey }: Pick<RecoveryKey, "foundingKey">): boolean {
@@ -84,6 +104,11 @@ export class BackupStore {
   guest(name: GuestId) {
     const promise = promisedGuests(this.#deps).get(name);
     return promise && { promise, identity: knownGuest(this.#deps, promise) };
+  }
+
+  /** Whether nothing is recorded under the name, not even an earlier guest. */
+  isUnrecorded(name: GuestId): boolean {
+    return this.#deps.records.get(name) === undefined;
   }
 
   /** The guests with the highest priority come first. */
@@ -123,34 +148,14 @@ export class BackupStore {
     return (await this.#deps.jobRpc.call(origin, "tpmKey", { id: jobId, ephemeral })).key;
   }
 
-  /** Creates the fleet's folder, and has every host that runs guests write to it. @throws AgentError REFUSED */
-  async check(setting: FleetSetting, anyway: boolean): Promise<void> {
-    const stamp = randomUUID();
-    const ask = (host: HostId, action: "prepare" | "read" | "abandon") =>
-      this.#deps.jobRpc.call(host, "checkBackups", { setting, stamp, action }).then(
-        () => [],
-        (error: unknown) => [`On ${host}: ${reasonOf(error)}.`],
-      );
-    const hosts = this.#guestHosts();
-    const [first = this.#deps.home.self] = hosts.includes(this.#deps.home.self) ? [] : hosts;
-    const unprepared = await ask(first, "prepare");
-    const problems = unprepared[0] ? unprepared : (await Promise.all(hosts.map((host) => ask(host, "read")))).flat();
-    if (unprepared.length === 0 && (problems.length === 0 || anyway)) return;
-    await ask(first, "abandon");
-    throw new AgentError("REFUSED", "not every host can write to that directory, so nothing was set up", {
-      remedy: `${problems.join(" ")} Mount the same storage there on every host that runs guests.`,
-    });
+  /** @throws AgentError REFUSED unless the hosts could make the backups that the setting plans */
+  check(setting: FleetSetting, anyway: boolean): Promise<void> {
+    return checkSetUp(this.#deps, this, { setting, anyway, hosts: this.#guestHosts() });
   }
 
-  async #checkHere({ setting, stamp, action }: { setting: FleetSetting; stamp: string; action: string }) {
-    this.#deps.settings.requireAuthentic(setting);
-    const { backups: plan } = fleetValues([setting]);
-    if (plan === undefined) throw new AgentError("OPERATION_INVALID", "its release cannot read that setting");
-    const directory = this.directory(plan.directory);
-    if (action === "prepare") return directory.prepare(stamp);
-    if (action === "abandon") return plan.directory === this.plan?.directory ? undefined : directory.removeIfEmpty();
-    if ((await directory.readStamp()) !== stamp)
-      throw new AgentError("OPERATION_FAILED", `${plan.directory} is another directory than on the other hosts`);
+  /** Lets the other hosts finish a restore by themselves. One that cannot fetch the state now does so when it needs it. */
+  async spreadFirmware(id: string, source: BackupSource, hosts: readonly HostId[]): Promise<void> {
+    await Promise.allSettled(hosts.map((host) => this.#deps.jobRpc.call(host, "fetchFirmware", { id, source })));
   }
 
   #tpmKey(from: HostId, id: string, ephemeral: string): string {
@@ -175,8 +180,4 @@ export class BackupStore {
       hypervisor && role !== "observer" ? hostId : [],
     );
   }
-}
-
-export function tpmContext({ uuid, name }: Pick<BackupSource, "uuid" | "name">): SealContext {
-  return ["tpm", uuid, name];
 }

@@ -114,7 +114,7 @@ export class DiskExports implements Service {
       const exported = new Map<string, imageFiles.ImageFile>();
       signal.throwIfAborted();
       await around(async () => {
-        for (const [target, path] of await images.exports.begin(scratch)) exported.set(target, { path, format: "raw" });
+        for (const [target, image] of await images.exports.begin(scratch)) exported.set(target, image);
         void (async () => {
           for (; !watch.signal.aborted; await delay(pollMs)) await check();
         })().catch((error: unknown) => {

@@ -1,10 +1,10 @@
 /** What a host knows of a guest without asking its hypervisor: which backups are its own, and whether it gets any. */
 import type { GuestId } from "@berth/claims";
-import { disksByTarget, hasEncryptedImage, parseXml, withGuestIdentity, writeXml } from "@berth/domain-xml";
+import { disksByTarget, hasEncryptedImage, leftDisks, parseXml, withGuestIdentity, writeXml } from "@berth/domain-xml";
 import type { GuestPromise } from "@berth/model";
 import { parseMetaTag } from "@berth/policy";
 import type { GuestIdentity } from "@berth/records/backups/catalog";
-import { knownPlaces } from "@berth/records/former-disks";
+import { leftPlaces } from "@berth/records/former-disks";
 import type { StartCheck } from "@berth/records/start/start-check";
 import type { StateRecord } from "@berth/records/state-record";
 import { disksOf, uuidIn } from "@berth/records/written-disks";
@@ -12,6 +12,7 @@ import type { HostContext } from "../core/host-context.ts";
 
 export interface IdentityDependencies extends Pick<HostContext, "config" | "policy"> {
   readonly startCheck: Pick<StartCheck, "recordOf">;
+  readonly records: { get(guest: GuestId): StateRecord | undefined };
 }
 
 export interface KnownGuest extends GuestIdentity {
@@ -36,7 +37,10 @@ export function promisedGuests({ policy }: Pick<HostContext, "policy">): Readonl
 export function knownGuest(deps: IdentityDependencies, promise: GuestPromise): KnownGuest | undefined {
   const record = deps.startCheck.recordOf(promise.name);
   if (!known.has(record ?? promise)) known.set(record ?? promise, record ? ofRecord(record) : ofPromise(deps, promise));
-  return known.get(record ?? promise);
+  const guest = known.get(record ?? promise);
+  // Until its first run, the name still has the record of the guest that was deleted.
+  const deletedEpoch = record ? undefined : deps.records.get(promise.name)?.extension?.deletedEpoch;
+  return guest && deletedEpoch !== undefined ? { ...guest, deletedEpoch } : guest;
 }
 
 function backupTag({ meta }: GuestPromise): string | undefined {
@@ -62,12 +66,14 @@ export function whyNotInPlain(promise: GuestPromise, isEncrypted: boolean): stri
 
 function ofRecord(record: StateRecord): KnownGuest {
   const { uuid, xml } = record;
+  const parse = parseXml(xml);
   const disks = record.disks.map(({ source: { place }, ...fingerprint }) => ({ ...fingerprint, place }));
   return {
     uuid,
     xml,
     disks,
-    earlierPlaces: knownPlaces(record),
+    earlierPlaces: [...record.disks.flatMap(({ backing }) => backing), ...leftPlaces(record)],
+    restoredSeries: parse.ok ? leftDisks(parse.root).flatMap(({ series }) => series ?? []) : [],
     deletedEpoch: record.extension?.deletedEpoch,
     isEncrypted: isEncrypted(xml),
   };
@@ -77,7 +83,7 @@ function ofPromise({ config }: IdentityDependencies, { name, resources }: GuestP
   const parse = parseXml(resources.spec?.xml ?? "");
   if (!parse.ok) return undefined;
   const xml = writeXml(withGuestIdentity(parse.root, name, config.identitySeed));
-  const disks = disksOf(xml).map(({ source }) => ({ place: source.place, shared: false, ids: [] }));
+  const disks = disksOf(xml).map(({ source, target }) => ({ place: source.place, target, shared: false, ids: [] }));
   return { uuid: uuidIn(xml), xml, disks, earlierPlaces: [], isEncrypted: isEncrypted(xml) };
 }
 

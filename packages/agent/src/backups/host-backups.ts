@@ -12,7 +12,7 @@ import { collectHostFiles, type HostFiles } from "../membership/host-backup.ts";
 import { verifyMembers } from "../membership/member-signing.ts";
 import { readFollowed } from "../policy/rollout/followed-policy.ts";
 import type { BackupStore } from "./backup-store.ts";
-import { fleetFolder, messageKey, type RecoveryKey, seal, sealedDataSchema, unseal } from "./recovery-key.ts";
+import { messageKey, type RecoveryKey, seal, sealedDataSchema, sourceFolder, unseal } from "./recovery-key.ts";
 
 interface Dependencies extends Pick<HostContext, "home" | "ownership" | "eventLog"> {
   readonly membership: Membership;
@@ -105,7 +105,7 @@ export async function readHostBackup(
   host: string,
   onSkipped: (problem: string) => void,
 ): Promise<HostFiles> {
-  const folder = new BackupDirectory(fleetFolder(directory, key));
+  const folder = new BackupDirectory(sourceFolder(directory, key));
   for (const name of await folder.hostBackups(host))
     try {
       const { at, sealed } = fileSchema.parse(JSON.parse(await folder.read(name)));

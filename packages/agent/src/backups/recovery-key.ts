@@ -12,7 +12,7 @@ import {
   hkdfSync,
   type KeyObject,
 } from "node:crypto";
-import { join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import type { MemberDocument } from "@berth/p2p/member-document";
 import { plainName } from "@berth/p2p/schemas/fleet-schema";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -40,6 +40,10 @@ export type SealedData = z.infer<typeof sealedDataSchema>;
 /** Names what is sealed. The key for one context opens nothing else. */
 export type SealContext = readonly ["tpm", uuid: string, backup: string] | readonly ["host", host: string];
 
+export function tpmContext({ uuid, name }: { readonly uuid: string; readonly name: string }): SealContext {
+  return ["tpm", uuid, name];
+}
+
 /** Each key encrypts one message. */
 const nonce = Buffer.alloc(12);
 
@@ -52,10 +56,18 @@ export function newRecoveryKey(members: MemberDocument): RecoveryKey {
 /** Undefined if the file does not exist. @throws AgentError FLEET_INVALID */
 export function readRecoveryKey(file: string): RecoveryKey | undefined {
   const remedy = "use the key file of `berth backup setup`";
-  const key = readJson(file, recoveryKeySchema, remedy, { allowPipe: true });
+  const key = readJson(file, recoveryKeySchema, remedy, { allowPipe: true, repair: asWritten });
   if (key !== undefined && createPublicKey(privateKeyOf(key)).export({ format: "jwk" }).x !== key.publicKey)
     throw new AgentError("FLEET_INVALID", `${file} is damaged`, { remedy });
   return key;
+}
+
+/** Takes back what mail, word processors and printouts do to a line. No value of a key file has any of these characters. */
+function asWritten(text: string): string {
+  return text
+    .replace(/[\s>\p{Cf}]/gu, "")
+    .replace(/[\p{Pi}\p{Pf}„″]/gu, '"')
+    .replace(/\p{Pd}/gu, "-");
 }
 
 export function storedRecoveryKey(stateDir: string): RecoveryKey | undefined {
@@ -65,6 +77,11 @@ export function storedRecoveryKey(stateDir: string): RecoveryKey | undefined {
 /** Two fleets may have one name, and share a directory. */
 export function fleetFolder(directory: string, { fleet, foundingKey }: Pick<RecoveryKey, "fleet" | "foundingKey">) {
   return join(directory, `${fleet}-${markOfKey(foundingKey).slice(0, 8)}`);
+}
+
+/** Returns the fleet's folder for a source of backups, which may be that folder itself. */
+export function sourceFolder(from: string, key: Pick<RecoveryKey, "fleet" | "foundingKey">): string {
+  return fleetFolder(dirname(from), key) === resolve(from) ? resolve(from) : fleetFolder(from, key);
 }
 
 export function seal(text: string, to: string, context: SealContext): SealedData {

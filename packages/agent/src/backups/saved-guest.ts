@@ -1,9 +1,9 @@
 /** What a backup has of a guest beside its disks: `domain.xml`, and `guest.json` with its promise and firmware state. */
 import { hash } from "node:crypto";
 import { parseXml, type XmlElement } from "@berth/domain-xml";
-import type { Backup } from "@berth/records/backups/catalog";
+import { type Backup, GuestBackups } from "@berth/records/backups/catalog";
 import { AgentError } from "@berth/runtime/agent-error";
-import type { BackupDirectory } from "@berth/storage/backups";
+import { BackupDirectory } from "@berth/storage/backups";
 import * as z from "zod";
 import { sealedDataSchema } from "./recovery-key.ts";
 
@@ -16,13 +16,24 @@ export const firmwareFilesSchema = z.record(
   z.string(),
 );
 
+const texts = z.array(z.string()).readonly();
+
+/** The attributes of a promise beside its definition and its place. A backup of release 0.5.0 has none of them. */
+export const promiseDetailsSchema = z.object({
+  handle: z.string().optional(),
+  comment: z.string().optional(),
+  dependsOn: texts.optional(),
+  action: z.object({ ifElapsedMinutes: z.int(), expireAfterMinutes: z.int() }).optional(),
+  classes: z.record(z.string().regex(/^\w+$/), texts).optional(),
+});
+
 /** A restore quotes each of these, so a backup cannot add anything else to the policy. */
-export const savedPromiseSchema = z.object({
+export const savedPromiseSchema = promiseDetailsSchema.extend({
   type: z.enum(["kvm"]),
   hostClass: z.string(),
   bundle: z.string(),
   state: z.string(),
-  meta: z.array(z.string()).readonly(),
+  meta: texts,
 });
 
 const savedGuestSchema = z.object({
@@ -70,4 +81,22 @@ export async function readSavedGuest(
   const { data } = savedGuestSchema.safeParse(JSON.parse(await read(savedFiles.guest)));
   if (data === undefined) throw damaged(savedFiles.guest);
   return { ...data, definition: parse.root };
+}
+
+/** Names one backup. `root` is the folder of its fleet. */
+export interface BackupSource {
+  readonly root: string;
+  readonly uuid: string;
+  readonly name: string;
+}
+
+export async function openBackup({ root, uuid, name }: BackupSource) {
+  const directory = new BackupDirectory(root);
+  const backups = new GuestBackups((await directory.catalog(uuid)).backups);
+  const backup = backups.all.find((each) => each.name === name);
+  if (backup === undefined)
+    throw new AgentError("OPERATION_INVALID", `${directory.pathOf({ uuid, name })} has no readable manifest`);
+  const missing = backups.missingBaseOf(backup);
+  if (missing !== undefined) throw new AgentError("OPERATION_INVALID", `the backup ${name} is damaged: ${missing}`);
+  return { directory, backup, chain: backups.chainOf(backup), saved: await readSavedGuest(directory, backup) };
 }

@@ -9,6 +9,12 @@ export interface Existing {
   readonly state: "create" | "suspended" | "down";
   readonly xml: string;
   readonly meta?: readonly string[];
+  readonly handle?: string | undefined;
+  readonly comment?: string | undefined;
+  readonly dependsOn?: readonly string[] | undefined;
+  readonly action?: { readonly ifElapsedMinutes: number; readonly expireAfterMinutes: number } | undefined;
+  /** The classes to define, by the attribute of `body classes`. */
+  readonly classes?: Readonly<Record<string, readonly string[]>> | undefined;
 }
 
 export interface ImportInit {
@@ -45,7 +51,11 @@ export function importedPolicy(
   }
   const promises = existing.map((item) => promiseOf(item, bodies.get(item), environmentHost));
   const definitions = described.map((item) => {
-    return `body environment_resources ${bodies.get(item)}\n{\n  env_spec => ${quoted(item.xml.trimEnd())};\n}\n`;
+    const parts = { environment_resources: [`env_spec => ${quoted(item.xml.trimEnd())}`], ...furtherBodies(item) };
+    const texts = Object.entries(parts).map(
+      ([type, lines]) => `body ${type} ${bodies.get(item)}\n{\n${lines.map((line) => `  ${line};\n`).join("")}}\n`,
+    );
+    return texts.join("\n");
   });
   const label = freeLabel(`imported_${suffix}`, appending);
   return [
@@ -55,21 +65,40 @@ export function importedPolicy(
   ].join("\n");
 }
 
-function promiseOf(
-  { name, type, state, meta = [] }: Existing,
-  body: string | undefined,
-  environmentHost: string,
-): string {
+const listOf = (items: readonly string[]) => `{ ${items.map(quoted).join(", ")} }`;
+
+/** Returns the lines of the bodies that differ from their defaults. They share the name of the item's resources. */
+function furtherBodies({ action, classes = {} }: Existing): Readonly<Record<string, readonly string[]>> {
+  const outcomes = Object.entries(classes).flatMap(([name, items]) => (items[0] ? `${name} => ${listOf(items)}` : []));
+  const { ifElapsedMinutes = 0, expireAfterMinutes = 1 } = action ?? {};
+  const limits = [`ifelapsed => "${ifElapsedMinutes}"`, `expireafter => "${expireAfterMinutes}"`];
+  return {
+    ...((ifElapsedMinutes !== 0 || expireAfterMinutes !== 1) && { action: limits }),
+    ...(outcomes.length > 0 && { classes: outcomes }),
+  };
+}
+
+function promiseOf(item: Existing, body: string | undefined, environmentHost: string): string {
+  const { name, type, state, meta = [], handle, comment, dependsOn = [] } = item;
   // A network is stopped on hosts outside `environment_host`, so another host would lose its own network of that name.
   // Use `if` instead.
   const isLimited = type.endsWith("_net") && environmentHost !== "any";
   const condition = isLimited ? `\n    if                    => ${quoted(environmentHost)},` : "";
-  const tags = meta.length === 0 ? "" : `,\n    meta                  => { ${meta.map(quoted).join(", ")} }`;
-  const resources = body === undefined ? "" : `,\n    environment_resources => ${body}`;
+  const attributes = {
+    environment_resources: body,
+    ...Object.fromEntries(Object.keys(furtherBodies(item)).map((each) => [each, body])),
+    meta: meta.length === 0 ? undefined : listOf(meta),
+    handle: handle && quoted(handle),
+    depends_on: dependsOn.length === 0 ? undefined : listOf(dependsOn),
+    comment: comment && quoted(comment),
+  };
+  const rest = Object.entries(attributes).flatMap(([key, value]) =>
+    value ? `,\n    ${key.padEnd(21)} => ${value}` : [],
+  );
   return `  ${quoted(name)}${condition}
     environment_type      => ${quoted(type)},
     environment_host      => ${quoted(isLimited ? "any" : environmentHost)},
-    environment_state     => ${quoted(state)}${resources}${tags};
+    environment_state     => ${quoted(state)}${rest.join("")};
 `;
 }
 

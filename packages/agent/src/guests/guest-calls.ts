@@ -67,7 +67,8 @@ const snapshot = z.object({
 });
 
 /** `root` is the folder of the backup's fleet. */
-const source = z.object({ root: path, uuid: z.guid(), name: text.regex(folderName) });
+export const backupSourceSchema = z.object({ root: path, uuid: z.guid(), name: text.regex(folderName) });
+const source = backupSourceSchema;
 
 /**
  * `replace`: the fleet has the guest. `add`: it was deleted. `copy`: it gets a new identity. `foreign`: it comes from
@@ -78,7 +79,9 @@ const restoreMode = z.enum(["replace", "add", "copy", "foreign"]);
 /** How a guest that is off is given its restored state. `left` lists the disks that it has had before. */
 const restored = z.object({
   xml: text,
-  left: z.array(z.object({ target: text, source: text })),
+  left: z.array(z.object({ target: text, source: text, series: text.optional() })),
+  /** The targets that are lost and that the backup lacks, so that the guest continues without them. */
+  dropped: z.array(text).optional(),
   /** The guest's record has newer firmware state than the backup. */
   keepsFirmware: z.boolean(),
 });
@@ -116,8 +119,8 @@ const task = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("repair-replicas"), pool: text.optional(), of: guest.optional(), from: text.optional() }),
   z.object({ kind: z.literal("verify-replicas"), pool: text }),
   z.object({ kind: z.literal("back-up"), of: guest }),
-  /** Without `of`, it verifies all backups of the fleet. */
-  z.object({ kind: z.literal("verify-backups"), of: guest.optional() }),
+  /** Without `of`, it verifies all backups of the fleet. `root` is its folder in another directory. */
+  z.object({ kind: z.literal("verify-backups"), of: guest.optional(), root: path.optional() }),
   /** With `ifLost`, only a guest whose disks are proven lost gets new ones. The UUID of a copy is `id`. */
   z.object({
     kind: z.literal("restore"),

@@ -2,6 +2,7 @@
  * Starts the due backups of this host's guests, one at a time, and reports their state. The first reachable host also
  * stands in for guests that have no host, verifies the backups of deleted ones, and deletes what has expired.
  */
+
 import { type GuestId, type HostId, versionHost } from "@berth/claims";
 import type { GuestPromise } from "@berth/model";
 import type { Report } from "@berth/p2p/schemas/host-reports";
@@ -11,6 +12,7 @@ import { isDue, needsVerification } from "@berth/records/backups/schedule";
 import { backupJobName, isFinished } from "@berth/records/jobs/job";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { BackupPlan } from "@berth/runtime/config/backup-plan";
+import { lastSlotMs } from "../backups/daily-slot.ts";
 import { knownGuest, promisedGuests, whyExcluded, whyNotInPlain } from "../backups/guest-identity.ts";
 import type { HostContext } from "../core/host-context.ts";
 import { ReplicatedValue } from "../core/replicated-value.ts";
@@ -38,6 +40,14 @@ interface Reading {
   readonly catalog?: Catalog;
   readonly byUuid: ReadonlyMap<string, GuestBackups>;
   readonly problem?: string;
+  readonly isExposed?: boolean;
+}
+
+interface Attempt {
+  readonly notBeforeMs: number;
+  readonly problem?: string;
+  /** When the job that has succeeded was created, by the wall clock. */
+  readonly doneMs?: number;
 }
 
 const scheduleOperator = "the backup schedule";
@@ -53,7 +63,7 @@ export class BackupScheduler implements Service {
   /** When each guest was first promised. Those of the first policy may be of any age. */
   #firstSeenMs: Map<GuestId, number> | undefined;
   /** The refusals and the earliest next attempts, by command. */
-  readonly #attempts = new Map<string, { readonly notBeforeMs: number; readonly problem?: string }>();
+  readonly #attempts = new Map<string, Attempt>();
   readonly #endedJobs = new Set<string>();
   #notice: NoticeOf<"backups"> | undefined;
   #reading: Reading | undefined;
@@ -69,6 +79,7 @@ export class BackupScheduler implements Service {
   tick(): void {
     const { backups, home, policy } = this.#deps;
     const { plan } = backups;
+    backups.firmware.forgetEnded();
     if (plan === undefined && this.#notice?.isSetUp) this.#publish({ isSetUp: false, guests: [] });
     if (plan === undefined || !home.hypervisor || policy.inForce.generation === 0) return;
     const [promises, hosts] = [promisedGuests(this.#deps), reachableHosts(this.#deps)];
@@ -83,7 +94,8 @@ export class BackupScheduler implements Service {
       void this.#read(plan, occasion, hosts[0] === home.self);
     if (reading === undefined) return;
     const guests = own.map((promise) => this.#stateOf(promise, reading));
-    this.#publish({ isSetUp: true, guests, ...(reading.problem && { problem: reading.problem }) });
+    const { problem, isExposed } = reading;
+    this.#publish({ isSetUp: true, guests, ...(problem && { problem }), ...(isExposed && { isExposed }) });
     const isBusy = jobs.some((job) => job.host === home.self && !isFinished(job) && job.waitsFor === undefined);
     if (!isCurrent || isBusy || this.#isSubmitting || !reading.catalog || !this.#hasLease()) return;
     const isFree = (command: GuestCommand) =>
@@ -118,13 +130,14 @@ export class BackupScheduler implements Service {
       .filter((job) => isFinished(job) && (job.host === this.#deps.home.self || job.steps[0]?.kind !== "back-up"))
       .sort((a, b) => a.createdMs - b.createdMs);
     for (const id of this.#endedJobs) if (!ended.some((job) => job.id === id)) this.#endedJobs.delete(id);
-    for (const { id, command, failure } of ended.filter((job) => !this.#endedJobs.has(job.id))) {
+    for (const { id, command, failure, createdMs } of ended.filter((job) => !this.#endedJobs.has(job.id))) {
       this.#endedJobs.add(id);
       const isCanceled = failure?.message.endsWith("canceled") === true;
       const isInterrupted = !isCanceled && (failure?.code === "ABORTED" || failure?.message.includes("interrupted"));
       const notBeforeMs = performance.now() + retryMs[isInterrupted || !failure ? "interrupted" : "failed"];
       this.#attempts.set(command, {
         notBeforeMs,
+        ...(failure === undefined && createdMs <= Date.now() && { doneMs: createdMs }),
         ...(failure && !isInterrupted && !isCanceled && { problem: failure.message }),
       });
     }
@@ -135,14 +148,12 @@ export class BackupScheduler implements Service {
   async #read(plan: BackupPlan, occasion: string, isKeeper: boolean): Promise<void> {
     if (this.#isReading) return;
     this.#isReading = true;
-    const found = await this.#deps.backups
-      .directory()
-      .catalog()
-      .then(
-        (catalog) => ({ catalog, byUuid: GuestBackups.byUuid(catalog) }),
-        // What was read before remains the last that is known.
-        (error: unknown) => ({ byUuid: this.#reading?.byUuid ?? new Map(), problem: shortened(reasonOf(error)) }),
-      );
+    const directory = this.#deps.backups.directory();
+    const found = await Promise.all([directory.catalog(), !plan.mayBeExposed && directory.isExposed()]).then(
+      ([catalog, isExposed]) => ({ catalog, isExposed, byUuid: GuestBackups.byUuid(catalog) }),
+      // What was read before remains the last that is known.
+      (error: unknown) => ({ byUuid: this.#reading?.byUuid ?? new Map(), problem: shortened(reasonOf(error)) }),
+    );
     this.#reading = { plan, occasion, atMs: performance.now(), ...found };
     this.#isReading = false;
     if (isKeeper && "catalog" in found && plan === this.#deps.backups.plan) await this.#prune(found.catalog, plan);
@@ -160,7 +171,8 @@ export class BackupScheduler implements Service {
     };
     // An operator sees the failure of a further backup in its command.
     const failure =
-      isDue(times, lastSlotMs(plan.at), Date.now()) && this.#attempts.get(commandText({ kind: "back-up", guest }));
+      isDue(times, lastSlotMs(plan.at, Date.now()), Date.now()) &&
+      this.#attempts.get(commandText({ kind: "back-up", guest }));
     const problem = whyNotInPlain(promise, known?.isEncrypted === true) ?? (failure ? failure.problem : undefined);
     const damaged = own.find((backup) => backups?.problemOf(backup) !== undefined);
     const unreadable = catalog?.unreadable.find(({ uuid }) => uuid === known?.uuid);
@@ -178,11 +190,16 @@ export class BackupScheduler implements Service {
   }
 
   #dueBackups(guests: readonly GuestState[], plan: BackupPlan, hosts: readonly HostId[]): GuestCommand[] {
-    const [slotMs, nowMs] = [lastSlotMs(plan.at), Date.now()];
+    const nowMs = Date.now();
+    const slotMs = lastSlotMs(plan.at, nowMs);
     const canRun = (guest: GuestId) =>
       this.#hostOf(guest, hosts) !== undefined || this.#deps.startCheck.recordOf(guest) === undefined;
+    // A backup that has succeeded is not repeated, even if the catalog does not count it. Status reports that guest.
+    const hasSucceeded = (guest: GuestId) =>
+      (this.#attempts.get(commandText({ kind: "back-up", guest }))?.doneMs ?? 0) >= slotMs;
     return guests
-      .filter((state) => state.excluded === undefined && isDue(state, slotMs, nowMs) && canRun(state.guest))
+      .filter((state) => state.excluded === undefined && isDue(state, slotMs, nowMs))
+      .filter(({ guest }) => canRun(guest) && !hasSucceeded(guest))
       .sort((a, b) => (a.lastMs ?? 0) - (b.lastMs ?? 0))
       .map(({ guest }) => ({ kind: "back-up", guest }));
   }
@@ -230,8 +247,9 @@ export class BackupScheduler implements Service {
     const [directory, read] = [backups.directory(), new Set<string>()];
     this.#isPruning = true;
     try {
+      const guests = [...promisedGuests(this.#deps).values()].flatMap((each) => knownGuest(this.#deps, each) ?? []);
       // The folders that follow one which stays may be its bases.
-      for (const folder of expiredFolders(catalog, plan, Date.now()))
+      for (const folder of expiredFolders(catalog, plan, Date.now(), guests))
         if (read.has(folder.uuid) || isInUse(folder.uuid) || !(await directory.remove(folder))) read.add(folder.uuid);
     } catch (error) {
       eventLog.write({
@@ -251,10 +269,3 @@ export class BackupScheduler implements Service {
 
 const isOfBackups = (kind: string) => ["back-up", "verify-backups", "restore"].includes(kind);
 const shortened = (text: string) => text.slice(0, 400);
-
-/** Returns the last moment at which this host's clock has shown that time of day. */
-function lastSlotMs(at: string): number {
-  const [[hours = 0, minutes], slot] = [at.split(":").map(Number), new Date()];
-  if (slot.setHours(hours, minutes, 0, 0) > Date.now()) slot.setDate(slot.getDate() - 1);
-  return slot.getTime();
-}

@@ -69,7 +69,7 @@ export function readJson<T>(
   path: string,
   schema: ZodType<T>,
   remedy = `restore ${path} from a backup, or move it away and join the fleet again`,
-  { allowPipe = false }: Pick<ReadOptions, "allowPipe"> = {},
+  { allowPipe = false, repair }: Pick<ReadOptions, "allowPipe"> & { repair?(text: string): string } = {},
 ): T | undefined {
   let text: string;
   try {
@@ -80,7 +80,7 @@ export function readJson<T>(
   }
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = JSON.parse(repair?.(text) ?? text);
   } catch {
     // The parser's message is omitted because it quotes the content, which may be a key.
     throw new AgentError("FLEET_INVALID", `${path} is not JSON`, { remedy });

@@ -1,4 +1,6 @@
 import { type GuestId, type HostId, versionHost } from "@berth/claims";
+import { parseXml, volumeNameIn } from "@berth/domain-xml";
+import { settledDisks } from "@berth/planner";
 import type { StartCheck } from "@berth/records/start/start-check";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
@@ -16,9 +18,13 @@ interface DetailsDependencies {
 }
 
 /** `host` runs the guest, ran it last, or has it before its first run. `unknown` says why there are no details. */
-export type DetailsItem =
+export type DetailsItem = (
   | GuestDetails
-  | { readonly name: GuestId; readonly host: HostId | null; readonly unknown: string };
+  | { readonly name: GuestId; readonly host: HostId | null; readonly unknown: string }
+) & {
+  /** The source of each disk that a restore or a move to a pool has created, and that no policy changes, by its target. */
+  readonly settled_disks?: Readonly<Record<string, string>>;
+};
 
 interface Entry {
   readonly host: HostId | null;
@@ -98,7 +104,16 @@ export class FleetDetails {
     }
     const isSearch = waitMs === 0 && asked.some(({ host }) => host === null);
     await settledWithin(isSearch ? searchMs : waitMs, Promise.all(asked.map(({ answered }) => answered)));
-    return [...asked.map(({ item }) => item), ...unasked];
+    return [...asked.map(({ item }) => item), ...unasked].map((item) => this.#withSettledDisks(item));
+  }
+
+  /** The record has them even while the guest's host is away. Each is a volume of Berth. */
+  #withSettledDisks(item: DetailsItem): DetailsItem {
+    const { xml = "", disks = [] } = this.#deps.startCheck.recordOf(item.name) ?? {};
+    const hasVolume = disks.some(({ source, backing }) => [source.place, ...backing].some(volumeNameIn));
+    const parse = hasVolume ? parseXml(xml) : undefined;
+    const settled = parse?.ok ? settledDisks(parse.root) : {};
+    return Object.keys(settled).length > 0 ? { ...item, settled_disks: settled } : item;
   }
 
   #ask(host: HostId | null, candidates: readonly HostId[], guests: GuestId[]): void {

@@ -1,4 +1,5 @@
-import { realpathSync, writeFileSync } from "node:fs";
+import { randomUUID } from "node:crypto";
+import { realpathSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import {
   newRecoveryKey,
@@ -9,12 +10,15 @@ import {
 import { openFleetHome } from "@berth/agent/membership/fleet-home";
 import { recoveryKeyFile } from "@berth/agent/membership/fleet-key";
 import { firstKey } from "@berth/agent/policy/creation-tag";
-import { reasonOf } from "@berth/runtime/agent-error";
-import { type BackupPlan, backupPlanKey } from "@berth/runtime/config/backup-plan";
+import { isSharedPath } from "@berth/agent/policy/shared-path";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { type BackupPlan, backupPlanKey, backupPlanSchema } from "@berth/runtime/config/backup-plan";
 import { fleetValues, readFleetSettings } from "@berth/runtime/config/fleet-settings";
 import { syncDirectory, writeFileAtomically } from "@berth/runtime/state/atomic-file";
+import { readOrUndefined } from "@berth/runtime/state/read-text";
 import { CliError } from "../core/cli-error.ts";
 import type { Session } from "../core/session.ts";
+import { requireValid } from "../guests/option-errors.ts";
 import { stateDirOf } from "../membership/fleet-options.ts";
 import { distribute, type SettingOptions, signed } from "../membership/fleet-setting.ts";
 
@@ -24,9 +28,11 @@ export interface SetupOptions extends SettingOptions {
   readonly keepMonths?: string;
   readonly scratch?: string;
   readonly keyFile?: string;
+  readonly allowOtherReaders?: true;
   readonly anyway?: true;
 }
 
+const temporaryDirectories = ["/tmp", "/var/tmp", "/run", "/dev/shm"];
 const target = `setting/${backupPlanKey}`;
 
 /** An option that is left out keeps its value. */
@@ -37,23 +43,60 @@ export async function setUpBackups(path: string, options: SetupOptions, session:
   const { key, isNewFile } = chooseKey(stateDir, before, options);
   const plan = {
     version: 1,
+    id: randomUUID(),
     directory,
+    mayBeExposed: options.allowOtherReaders ?? (directory === before?.directory ? before.mayBeExposed : undefined),
     at: options.at?.padStart(5, "0") ?? before?.at ?? "02:00",
-    keepDays: count("--keep-days", options.keepDays, 1) ?? before?.keepDays ?? 30,
-    keepMonths: count("--keep-months", options.keepMonths, 0) ?? before?.keepMonths ?? 0,
+    keepDays: count("--keep-days", options.keepDays, 1, 36_500) ?? before?.keepDays ?? 30,
+    keepMonths: count("--keep-months", options.keepMonths, 0, 1_200) ?? before?.keepMonths ?? 0,
     scratch: options.scratch === undefined ? before?.scratch : options.scratch ? resolve(options.scratch) : undefined,
     publicKey: key?.publicKey ?? before?.publicKey,
     sinceMs: before?.sinceMs ?? session.terminal.nowMs(),
   };
+  const { at } = backupPlanSchema.shape;
+  requireValid(at, plan.at, `--at: "${options.at}" is not a time of day`, "Use the 24-hour form, as in 02:00.");
+  requireValid(
+    backupPlanSchema.shape.directory,
+    directory,
+    `${path} cannot have the backups`,
+    "Name a directory below /.",
+  );
+  requireValid(
+    backupPlanSchema.shape.scratch,
+    plan.scratch,
+    `--scratch: ${plan.scratch} cannot be used`,
+    "Name a directory below /.",
+  );
+  if (temporaryDirectories.includes(real(directory)))
+    throw new CliError("REFUSED", `the system deletes old files in ${directory}, and every user can write there`, {
+      remedy: "Name a directory on the backup storage.",
+    });
   const setting = await signed(backupPlanKey, plan, undefined, options, session);
   // Nothing may be sealed to a key that is not on a disk yet.
-  if (isNewFile && options.keyFile !== undefined) writeKeyFile(options.keyFile, directory, key);
-  if (key !== undefined) writeFileAtomically(join(stateDir, recoveryKeyFile), `${JSON.stringify(key)}\n`);
-  await distribute("backup setup", target, setting, options, session);
+  using undo = new DisposableStack();
+  const [{ keyFile }, storedFile] = [options, join(stateDir, recoveryKeyFile)];
+  if (isNewFile && keyFile !== undefined) {
+    writeKeyFile(keyFile, directory, key);
+    undo.defer(() => rmSync(keyFile));
+  }
+  if (key !== undefined) {
+    const stored = readOrUndefined(storedFile);
+    writeFileAtomically(storedFile, `${JSON.stringify(key)}\n`);
+    undo.defer(() => (stored === undefined ? rmSync(storedFile) : writeFileAtomically(storedFile, stored)));
+  }
+  await distribute("backup setup", target, setting, options, session).catch((error: unknown) => {
+    // After any other error, the setting may be in force.
+    if (!(error instanceof AgentError && error.code === "REFUSED")) undo.move();
+    throw error;
+  });
+  undo.move();
   const months = plan.keepMonths > 0 ? `, and each month's first for ${plan.keepMonths} months` : "";
   session.note(
     `Every guest is backed up to ${directory} daily at ${plan.at}. Backups stay for ${plan.keepDays} days${months}.`,
   );
+  const temporary = temporaryDirectories.find((each) => real(directory).startsWith(`${each}/`));
+  if (temporary !== undefined && !isSharedPath(directory))
+    session.note(`warning: The system may delete old files below ${temporary}, and these backups with them.`, "yellow");
   if (isNewFile)
     session.note(
       `Store ${options.keyFile} away from this fleet and its backups. It opens the fleet's keys, and a rebuild needs it.`,
@@ -86,13 +129,6 @@ function chooseKey(stateDir: string, before: BackupPlan | undefined, { keyFile }
 }
 
 function writeKeyFile(file: string, directory: string, key: RecoveryKey | undefined): void {
-  const real = (path: string) => {
-    try {
-      return realpathSync(path);
-    } catch {
-      return path;
-    }
-  };
   if (`${real(dirname(resolve(file)))}/`.startsWith(`${real(directory)}/`))
     throw new CliError("REFUSED", `${file} is in the backup directory, whose readers must not get the key`);
   try {
@@ -103,7 +139,16 @@ function writeKeyFile(file: string, directory: string, key: RecoveryKey | undefi
   }
 }
 
-function count(option: string, text: string | undefined, least: number): number | undefined {
-  if (text === undefined || (/^\d{1,4}$/.test(text) && Number(text) >= least)) return text ? Number(text) : undefined;
-  throw new CliError("USAGE", `${option}: "${text}" is not a whole number from ${least} to 9999`);
+function real(path: string): string {
+  try {
+    return realpathSync(path);
+  } catch {
+    return path;
+  }
+}
+
+function count(option: string, text: string | undefined, min: number, max: number): number | undefined {
+  if (text === undefined) return undefined;
+  if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text);
+  throw new CliError("USAGE", `${option}: "${text}" is not a whole number from ${min} to ${max}`);
 }

@@ -6,16 +6,16 @@ import { forEachGuest } from "../backups/for-each-guest.ts";
 import type { SetupOptions } from "../backups/set-up.ts";
 import { addSourceOptions, readSource, type SourceOptions } from "../backups/source-options.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
 import { addOutputOptions, outputChoice } from "../core/options.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
 import { addChangeOptions } from "../guests/change-options.ts";
 import { asOwnError } from "../guests/fleet-access.ts";
-import { runJob } from "../guests/run-job.ts";
+import { type JobOptions, runJob } from "../guests/run-job.ts";
 import { addFleetOptions } from "../membership/fleet-options.ts";
 import type { ListView } from "../output/list-view.ts";
 import { addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
-import type { SignOptions } from "../policy/sign.ts";
 
 export function define(command: Command, session: Session): void {
   const setUp = () => import("../backups/set-up.ts");
@@ -28,6 +28,7 @@ export function define(command: Command, session: Session): void {
     .option("--keep-days <days>", "how long backups stay (default: 30)")
     .option("--keep-months <months>", "also keep the full backups of this many months (default: 0)")
     .option("--scratch <directory>", "a local directory for what guests overwrite meanwhile (default: libvirt's)")
+    .option("--allow-other-readers", "accept a directory in which other users than root can read the guests' disks")
     .option("--anyway", "proceed although some hosts cannot use the directory")
     .action(async (path: string, options: SetupOptions) => (await setUp()).setUpBackups(path, options, session));
   addFleetOptions(addOutcomeOption(command.command("disable")))
@@ -38,19 +39,19 @@ export function define(command: Command, session: Session): void {
     .summary("back a guest up now")
     .description("Backs a guest up now, or all guests one after the other.")
     .argument("[guest]", "guest/NAME or NAME (default: every guest that is not excluded)")
-    .action((text: string | undefined, options: SignOptions) => create(text, options, session));
+    .action((text: string | undefined, options: JobOptions) => create(text, options, session));
   addAgentOptions(addOutputOptions(addSourceOptions(command.command("list"))))
     .summary("list backups")
     .description("Lists the backups of a guest, or the last one of every guest, including deleted ones.")
     .argument("[guest]", "guest/NAME or NAME")
     .action((text: string | undefined, options: ListOptions) => list(text, options, session));
-  addChangeOptions(command.command("verify"))
+  addChangeOptions(addSourceOptions(command.command("verify")))
     .summary("compare backups with their digests")
     .description("Reads the backups of a guest, or all, and fails if any is damaged. Berth also does that weekly.")
     .argument("[guest]", "guest/NAME or NAME")
-    .action(async (text: string | undefined, options: SignOptions) => {
+    .action(async (text: string | undefined, options: JobOptions & SourceOptions) => {
       const guest = text === undefined ? undefined : parseGuest(text);
-      await runJob({ kind: "verify-backups", guest }, options, session);
+      await runJob({ kind: "verify-backups", guest, ...(await readSource(options)) }, options, session);
       const target = guest === undefined ? "fleet" : `guest/${guest}`;
       if (!options.dryRun) await printOutcomes([{ act: "backup verify", target, outcome: "done" }], options, session);
     });
@@ -58,10 +59,11 @@ export function define(command: Command, session: Session): void {
 
 type ListOptions = AgentOptions & OutputChoice & SourceOptions;
 
-async function create(text: string | undefined, options: SignOptions, session: Session): Promise<void> {
+async function create(text: string | undefined, options: JobOptions, session: Session): Promise<void> {
+  if (text === undefined && options.plan !== undefined) throw new CliError("USAGE", "--plan needs a guest");
   const done: string[] = [];
   const backUp = async (guest: string) => {
-    await runJob({ kind: "back-up", guest }, options, session);
+    await runJob({ kind: "back-up", guest }, { ...options, isOneOfMany: text === undefined }, session);
     if (!options.dryRun) done.push(guest);
   };
   const failed = await (text === undefined

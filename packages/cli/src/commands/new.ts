@@ -11,6 +11,7 @@ import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
 import type { Session } from "../core/session.ts";
+import { addPlanOption } from "../guests/change-options.ts";
 import { creationTags } from "../guests/creation-tags.ts";
 import { asOwnError, fleetAccess } from "../guests/fleet-access.ts";
 import { noteSentence } from "../guests/follow-job.ts";
@@ -27,7 +28,7 @@ export function define(command: Command, session: Session): void {
     .argument("<guest>", "its name")
     .option("--pool <name>", "create its disk in this pool, as a copy of the image")
     .option("--push", "add it to the fleet's policy, and wait");
-  addSignOptions(command).action((name: string, options: NewOptions) => create(name, options, session));
+  addPlanOption(addSignOptions(command)).action((name: string, options: NewOptions) => create(name, options, session));
 }
 
 async function create(name: string, options: NewOptions, session: Session): Promise<void> {

@@ -5,18 +5,17 @@ import { addSourceOptions, readSource, type SourceOptions } from "../backups/sou
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { confirmAction, confirmLoss } from "../core/confirm.ts";
-import { parseTime } from "../core/period.ts";
+import { parseLimit } from "../core/period.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
 import { addChangeOptions } from "../guests/change-options.ts";
 import { asOwnError } from "../guests/fleet-access.ts";
 import { requireGuestName, requireHostClass } from "../guests/guest-options.ts";
 import { awaitStart } from "../guests/guest-power.ts";
-import { runJob } from "../guests/run-job.ts";
+import { type JobOptions, runJob } from "../guests/run-job.ts";
 import { printOutcomes } from "../output/outcomes.ts";
-import type { SignOptions } from "../policy/sign.ts";
 
-interface Options extends SignOptions, SourceOptions {
+interface Options extends JobOptions, SourceOptions {
   readonly at?: string;
   readonly backup?: string;
   readonly as?: string;
@@ -28,7 +27,10 @@ interface Options extends SignOptions, SourceOptions {
 export function define(command: Command, session: Session): void {
   command
     .argument("[guest]", "guest/NAME or NAME, also of a deleted guest")
-    .option("--at <time>", 'use the last backup up to this time, as in 2d, yesterday or "2026-12-01 14:30"')
+    .option(
+      "--at <time>",
+      'use the last backup up to the end of this day or time, as in 2d, yesterday or "2026-12-01 14:30"',
+    )
     .option("--backup <name>", "use this backup, as in `berth backup list`")
     .option("--as <name>", "restore a copy beside the guest, with its own identity and its links down")
     .option("--pool <name>", "the pool of the new disks (default: where the old ones are)")
@@ -42,11 +44,11 @@ export function define(command: Command, session: Session): void {
 async function restore(text: string | undefined, options: Options, session: Session): Promise<void> {
   const { at, backup, as, pool, host: hostClass, all } = options;
   if ((text === undefined) !== (all === true)) throw new CliError("USAGE", "give either a guest or --all");
-  if (all && (backup ?? as ?? hostClass) !== undefined)
-    throw new CliError("USAGE", "--all cannot be combined with --backup, --as or --host");
+  if (all && (backup ?? as ?? hostClass ?? options.plan) !== undefined)
+    throw new CliError("USAGE", "--all cannot be combined with --backup, --as, --host or --plan");
   if (as !== undefined) requireGuestName(as);
   if (hostClass !== undefined) requireHostClass(hostClass);
-  const time = at === undefined ? undefined : new Date(parseTime("--at", at, session.terminal.nowMs())).toISOString();
+  const time = at === undefined ? undefined : new Date(parseLimit("--at", at, session.terminal.nowMs())).toISOString();
   const request = {
     kind: "restore",
     at: time,
@@ -93,7 +95,11 @@ async function restoreAll(request: Omit<CommandOf<"restore">, "guest">, options:
   const outcomes: Parameters<typeof printOutcomes>[0][number][] = [];
   const guests = promised.map(({ guest }) => guest).filter(hasBackup);
   const waiting = await forEachGuest(guests, session, async (guest) => {
-    const { steps } = await runJob({ ...request, guest, if_lost: true }, { ...options, output: "table" }, session);
+    const { steps } = await runJob(
+      { ...request, guest, if_lost: true },
+      { ...options, output: "table", isOneOfMany: true },
+      session,
+    );
     outcomes.push({ act: "restore", target: `guest/${guest}`, outcome: steps.length > 0 ? "done" : "unchanged" });
   });
   if (!options.dryRun) await printOutcomes(outcomes, options, session);

@@ -10,6 +10,7 @@ import { addOperatorOption } from "../core/operation.ts";
 import { addDryRunOption, addOutputOptions, outputChoice } from "../core/options.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
+import { addPlanOption } from "../guests/change-options.ts";
 import { asOwnError, fleetAccess } from "../guests/fleet-access.ts";
 import { awaitStart } from "../guests/guest-power.ts";
 import { requireValid } from "../guests/option-errors.ts";
@@ -45,7 +46,9 @@ export function define(command: Command, session: Session): void {
   );
   for (const [action, [summary, argument, about]] of Object.entries(actions))
     addOutcomeOption(
-      addOperatorOption(addConfirmOption(addDryRunOption(subcommand(action, summary).argument(argument, about)))),
+      addOperatorOption(
+        addConfirmOption(addPlanOption(addDryRunOption(subcommand(action, summary).argument(argument, about)))),
+      ),
     ).action((text: string, name: string | undefined, options: Options) =>
       change(action as Action, parseGuest(text), name, options, session),
     );

@@ -30,6 +30,12 @@ function secondsIn(text: string): number | undefined {
   return Math.round(sum);
 }
 
+/** A time as it was typed: a day, a minute, a second or a moment. `lastMs` is its last millisecond. */
+interface Span {
+  readonly firstMs: number;
+  readonly lastMs: number;
+}
+
 /**
  * Parses a past time into milliseconds since 1970. Like journalctl, it accepts a duration before now, `now`, `today`,
  * `yesterday`, a date, a time of day, or both. The local time zone applies unless the string names one.
@@ -37,53 +43,74 @@ function secondsIn(text: string): number | undefined {
  * @throws CliError USAGE
  */
 export function parseTime(option: string, text: string, nowMs: number): number {
+  return parseSpan(option, text, nowMs).firstMs;
+}
+
+/** The same for an upper limit, which includes the whole day, minute or second. @throws CliError USAGE */
+export function parseLimit(option: string, text: string, nowMs: number): number {
+  const { firstMs, lastMs } = parseSpan(option, text, nowMs);
+  if (firstMs <= nowMs) return lastMs;
+  throw new CliError("USAGE", `${option}: "${text}" is in the future`, {
+    remedy: 'Name the day too, as in "yesterday 23:00" or "2026-12-01 23:00".',
+  });
+}
+
+function parseSpan(option: string, text: string, nowMs: number): Span {
   const words = text.trim().toLowerCase();
-  const seconds = secondsIn(words.replace(/^-/, "").replace(/\s+ago$/, ""));
-  if (seconds !== undefined) return nowMs - seconds * 1_000;
-  const timeMs = namedTime(words, nowMs) ?? dateAndTime(text.trim(), nowMs);
-  if (timeMs !== undefined) return timeMs;
+  const seconds = words === "now" ? 0 : secondsIn(words.replace(/^-/, "").replace(/\s+ago$/, ""));
+  const span = seconds === undefined ? dateAndTime(words, nowMs) : spanOf(nowMs - seconds * 1_000, 1);
+  if (span !== undefined) return span;
   throw new CliError(
     "USAGE",
     `${option}: "${text}" is not a time such as 10m, 2d, yesterday, 14:30, 2026-12-01 or "2026-12-01 14:30"`,
   );
 }
 
+const spanOf = (firstMs: number, lengthMs: number): Span => ({ firstMs, lastMs: firstMs + lengthMs - 1 });
+
 /** Returns milliseconds since 1970. A time of day that has already passed means tomorrow. @throws CliError USAGE */
 export function parseEnd(option: string, text: string, nowMs: number): number {
   const tomorrow = new Date(nowMs);
   tomorrow.setDate(tomorrow.getDate() + 1);
-  const timeMs = [nowMs, tomorrow.getTime()].map((day) => dateAndTime(text.trim(), day) ?? 0).find((ms) => ms > nowMs);
+  const days = /^\s*[a-z]/i.test(text) ? [nowMs] : [nowMs, tomorrow.getTime()];
+  const timeMs = days.map((day) => dateAndTime(text.trim().toLowerCase(), day)?.firstMs ?? 0).find((ms) => ms > nowMs);
   if (timeMs !== undefined) return timeMs;
   throw new CliError("USAGE", `${option}: "${text}" is not a future time such as 04:00 or "2026-12-01 04:00"`);
 }
 
-function namedTime(words: string, nowMs: number): number | undefined {
-  if (words === "now") return nowMs;
-  const midnight = new Date(nowMs);
-  midnight.setHours(0, 0, 0, 0);
-  if (words === "yesterday") midnight.setDate(midnight.getDate() - 1);
-  return words === "today" || words === "yesterday" ? midnight.getTime() : undefined;
+/** Parses `2026-12-01`, `14:30`, `yesterday 14:30:05`, `2026-12-01t14:30z`, `20261201t143005z` or `@1764547200`. */
+function dateAndTime(words: string, nowMs: number): Span | undefined {
+  const epoch = /^@(\d{1,12})$/.exec(words)?.[1];
+  if (epoch !== undefined) return spanOf(Number(epoch) * 1_000, 1_000);
+  const text = words.replace(/^(\d{4})(\d\d)(\d\d)t(\d\d)(\d\d)(\d\d)z$/, "$1-$2-$3t$4:$5:$6z");
+  const [, date, time = date === undefined ? text : undefined] =
+    /^(\d{4}-\d\d-\d\d|today|yesterday)(?:[t ](.+))?$/.exec(text) ?? [];
+  const clock = /^(\d\d?):(\d\d)(?::(\d\d))?(?:\.(\d+))?\s*(z|utc|[-+]\d\d:?\d\d)?$/.exec(time ?? "0:00");
+  const day = dayOf(date, nowMs);
+  if (clock === null || day === undefined) return undefined;
+  const [, hour, minute, second, fraction = "", zone] = clock;
+  if (Number(hour) > 23 || Number(minute) > 59) return undefined;
+  // A day has 23 or 25 hours when the clocks change.
+  if (time === undefined) return { firstMs: new Date(...day).getTime(), lastMs: new Date(...day, 24).getTime() - 1 };
+  const parts = [
+    ...day,
+    Number(hour),
+    Number(minute),
+    Number(second ?? 0),
+    Number(fraction.padEnd(3, "0").slice(0, 3)),
+  ] as const;
+  const [, sign = "+", hours = "0", minutes = "0"] = /^([-+])(\d\d):?(\d\d)$/.exec(zone ?? "") ?? [];
+  const offsetMs = (sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
+  const firstMs = zone === undefined ? new Date(...parts).getTime() : Date.UTC(...parts) - offsetMs;
+  return spanOf(firstMs, second === undefined ? 60_000 : 10 ** Math.max(0, 3 - fraction.length));
 }
 
-/** Parses `2026-12-01`, `14:30`, `2026-12-01 14:30:05`, `2026-12-01T14:30Z` or `@1764547200`. */
-function dateAndTime(text: string, nowMs: number): number | undefined {
-  const epoch = /^@(\d{1,12})$/.exec(text)?.[1];
-  if (epoch !== undefined) return Number(epoch) * 1_000;
-  const match = /^(\d{4})-(\d\d)-(\d\d)(?:[T ](.+))?$/i.exec(text);
-  const clock = /^(\d\d?):(\d\d)(?::(\d\d))?(?:\.\d+)?\s*(z|utc|[-+]\d\d:?\d\d)?$/i.exec(
-    match === null ? text : (match[4] ?? "0:00"),
-  );
-  if (clock === null) return undefined;
-  const [, hour, minute, second = "0", zone] = clock;
+/** Returns the year, the month from 0, and the day. Without a date, that is today. */
+function dayOf(date: string | undefined, nowMs: number): readonly [number, number, number] | undefined {
   const now = new Date(nowMs);
-  const [year, month, day] =
-    match === null ? [now.getFullYear(), now.getMonth() + 1, now.getDate()] : match.slice(1, 4).map(Number);
-  const parts = [year ?? 0, (month ?? 0) - 1, day ?? 0, Number(hour), Number(minute), Number(second)] as const;
-  const inGmt = Date.UTC(...parts);
+  if (date === undefined || !/^\d/.test(date))
+    return [now.getFullYear(), now.getMonth(), now.getDate() - Number(date === "yesterday")];
+  const [year = 0, month = 0, day = 0] = date.split("-").map(Number);
   // `Date` would silently turn February 31 into a day in March.
-  const isOnCalendar = new Date(inGmt).getUTCMonth() === parts[1] && (month ?? 0) >= 1;
-  if (!isOnCalendar || Number(hour) > 23 || Number(minute) > 59) return undefined;
-  if (zone === undefined) return new Date(...parts).getTime();
-  const [, sign = "+", hours = "0", minutes = "0"] = /^([-+])(\d\d):?(\d\d)$/.exec(zone) ?? [];
-  return inGmt - (sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
+  return new Date(Date.UTC(year, month - 1, day)).getUTCMonth() === month - 1 ? [year, month - 1, day] : undefined;
 }

@@ -6,9 +6,13 @@ import { addDryRunOption } from "../core/options.ts";
 import { addFleetOptions } from "../membership/fleet-options.ts";
 import { addOutcomeOption } from "../output/outcomes.ts";
 
+export function addPlanOption(command: Command): Command {
+  return command.option("--plan <token>", "do only what the dry run that printed this token has shown");
+}
+
 /** The options of every command that edits a guest's promise. */
 export function addChangeOptions(command: Command): Command {
-  addDryRunOption(command).option("--timeout <period>", "how long to wait for the hosts", "5m");
+  addPlanOption(addDryRunOption(command)).option("--timeout <period>", "how long to wait for the hosts", "5m");
   return addFleetOptions(addOutcomeOption(addOperatorOption(addConfirmOption(command))));
 }
 

@@ -4,6 +4,7 @@ import { isUnderWay, type JobItem, type PushedPolicy, shortId } from "@berth/age
 import { jobOperation } from "@berth/agent/status/views/operations";
 import { formatDuration } from "@berth/model";
 import { AgentError, type AgentErrorCode } from "@berth/runtime/agent-error";
+import { CliError } from "../core/cli-error.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
 import { printOutcomes } from "../output/outcomes.ts";
@@ -12,6 +13,8 @@ import { progressOf } from "../waiting/operation-progress.ts";
 import { uninterrupted, waitUntil } from "../waiting/wait.ts";
 
 const periodMs = 200;
+/** How long a waiting job may keep the jobs of other guests from beginning. */
+const leftBehindMs = 15_000;
 /** How long a cancellation may take before the command stops following the job. */
 const cancellationSeconds = 15;
 /** The steps, in percent, in which the progress of a copy is shown. */
@@ -38,13 +41,13 @@ export function isTimed({ state, step }: JobItem): boolean {
 export async function followJob(
   jobs: JobApi,
   request: JobRequest,
-  options: SignOptions,
+  options: SignOptions & { readonly isOneOfMany?: boolean },
   session: Session,
 ): Promise<void> {
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const signal = session.terminal.interruptSignal();
   let job = await jobs.submit(request);
-  let [printed, isFirst] = [0, true];
+  let [printed, isFirst, progressedMs] = [0, true, performance.now()];
   const noteOf = progressNotes();
   const poll = async () => {
     const { step } = job;
@@ -52,6 +55,9 @@ export async function followJob(
     const restartsTimeout = isFirst || job.step !== step || !isTimed(job);
     isFirst = false;
     for (; printed < job.log.length; printed += 1) await printEntry(job, printed, options, session);
+    if (job.state !== "waiting") progressedMs = performance.now();
+    else if (options.isOneOfMany && performance.now() - progressedMs > leftBehindMs)
+      throw new CliError("NOT_DONE_YET", `job ${shortId(job)} waits, and continues by itself: ${job.reason}`);
     const left = job.reason ?? "the policy is being signed";
     return progressOf(jobOperation(job), { left, note: noteOf(job) ?? null, restartsTimeout });
   };

@@ -1,5 +1,7 @@
 /** The agent runs guest commands. The CLI shows the plan, has it confirmed, and follows the job. */
+
 import { type GuestCommand, rowOf } from "@berth/agent/jobs/commands/command-table";
+import { confirmationSchema } from "@berth/agent/jobs/commands/confirmation";
 import type { JobPlan } from "@berth/agent/jobs/commands/job-plan";
 import type { JobApi } from "@berth/agent/jobs/commands/plan-job";
 import { RemoteGuest } from "@berth/agent/jobs/commands/remote-guest";
@@ -7,6 +9,7 @@ import { policyTokenPath } from "@berth/agent/store/jobs-path";
 import { conditionOf } from "@berth/runtime/agent-error";
 import { readOrUndefined } from "@berth/runtime/state/read-text";
 import { connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
 import { requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
@@ -19,22 +22,43 @@ import { inTurn } from "./await-turn.ts";
 import { asOwnError, fleetAccess } from "./fleet-access.ts";
 import { followJob, noteSentence } from "./follow-job.ts";
 import { withLocalInspection } from "./local-inspection.ts";
+import { requireValid } from "./option-errors.ts";
+
+export interface JobOptions extends SignOptions {
+  /** The token that a dry run has printed. */
+  readonly plan?: string;
+  /** Other guests' jobs follow, so a job that waits is left behind, and a dry run prints no token. */
+  readonly isOneOfMany?: boolean;
+}
+
+/** A script has confirmed no particular plan, so it gets the new one if its plan changes before the job begins. */
+const plansMax = 3;
 
 /** @param confirm called after the plan was shown, also in a dry run; it may refuse */
 export function runJob(
   command: GuestCommand,
-  options: SignOptions,
+  options: JobOptions,
   session: Session,
   confirm?: (plan: JobPlan) => Promise<void>,
 ): Promise<JobPlan> {
-  return inTurn(command, options, session, (checkInterrupt) =>
-    planAndFollow(command, options, session, checkInterrupt, confirm),
-  );
+  if (options.plan !== undefined)
+    requireValid(confirmationSchema, options.plan, `--plan: "${options.plan}" is no token`, "Copy it from a dry run.");
+  const isUnattended = options.plan === undefined && (options.yes === true || session.terminal.prompter === undefined);
+  return inTurn(command, options, session, async (checkInterrupt) => {
+    for (let plans = 1; ; plans += 1)
+      try {
+        return await planAndFollow(command, options, session, checkInterrupt, confirm);
+      } catch (error) {
+        const hasChanged = error instanceof CliError && conditionOf(error.cause) === "PLAN_CHANGED";
+        if (!hasChanged || !isUnattended || plans === plansMax) throw error;
+        session.note("The plan has changed meanwhile, and is made again.");
+      }
+  });
 }
 
 async function planAndFollow(
   command: GuestCommand,
-  options: SignOptions,
+  options: JobOptions,
   session: Session,
   checkInterrupt: () => void,
   confirm?: (plan: JobPlan) => Promise<void>,
@@ -42,7 +66,7 @@ async function planAndFollow(
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const client = await connect(options, session);
   const operator = options.operator ?? requesterName(session);
-  const request = { command, operator, policy_token: await policyToken(command, options, session) };
+  const request = { command, operator, plan: options.plan, policy_token: await policyToken(command, options, session) };
   using cleanup = new DisposableStack();
   const readConfig = async () => (await readDaemonConfig(options, session)).config;
   const fleet = withLocalInspection(fleetAccess(client), readConfig);
@@ -56,7 +80,7 @@ async function planAndFollow(
       return jobs.plan(request);
     })
     .catch(asOwnError);
-  const { id, host, paths, policy, effects } = plan;
+  const { id, host, paths, policy, effects, confirmation } = plan;
   // An agent of release 0.4.0 leaves the checks to its client. Its plan has already tried the edit.
   const context = { fleet, id, readConfig, preview: async () => {} };
   const checked = plan.checked ? undefined : await rowOf(command).check?.(command, context).catch(asOwnError);
@@ -65,13 +89,14 @@ async function planAndFollow(
   await confirm?.(plan);
   if (options.dryRun === true) {
     if (policy !== undefined) await showPush(policy, options, session);
+    if (confirmation && !options.isOneOfMany) session.note(`To do exactly this, add --plan ${confirmation}`);
     return plan;
   }
   if (plan.steps.length === 0) return plan;
   if (policy?.unchanged === false)
     await confirmPush(policy, command.kind === "new" ? options : { ...options, yes: true }, session);
   checkInterrupt();
-  await followJob(jobs, { ...request, id, paths }, options, session).catch(asOwnError);
+  await followJob(jobs, { ...request, id, paths, plan: confirmation }, options, session).catch(asOwnError);
   if (effects.length > 0 && host !== null && "guest" in command && command.guest !== undefined)
     await awaitEffects(new RemoteGuest(command.guest, host, fleet), effects, timeoutSeconds, session).catch(asOwnError);
   return plan;

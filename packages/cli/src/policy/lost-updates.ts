@@ -12,6 +12,7 @@ import { abbreviateList } from "../core/confirm.ts";
 import type { Session } from "../core/session.ts";
 import { lacksChange } from "./lacks-change.ts";
 import type { PolicyBase } from "./policy-base.ts";
+import type { PreviewedChange } from "./settled-disks.ts";
 
 function evaluatePolicy(content: PolicyContent, config: BerthConfig) {
   return withUnpacked(content, config, (policyPath) => loadPolicy({ files: [], config: { ...config, policyPath } }));
@@ -100,6 +101,7 @@ async function lostCommands(
   };
 }
 
-export function noteUndone({ undone }: Pick<LostUpdates, "undone">, session: Session): void {
-  for (const { kind, name, text } of undone) session.note(`undo ${kind} ${name}: ${text}`);
+export function noteUndone(undone: readonly PreviewedChange[], session: Session): void {
+  for (const { kind, name, text, isKept } of undone)
+    session.note(`${isKept ? "keep" : "undo"} ${kind} ${name}: ${text}`);
 }

@@ -1,7 +1,6 @@
 import type { PolicyContent } from "@berth/agent/policy/rollout/policy-bundle";
 import { ownFiles } from "@berth/agent/policy/rollout/policy-bundle";
 import { newestDocument, newestForAll } from "@berth/agent/policy/rollout/policy-history";
-import type { PromiseChange } from "@berth/agent/policy/rollout/promise-changes";
 import type { WantedGuest } from "@berth/agent/status/views/push-capacity";
 import type { PushEffect } from "@berth/agent/status/views/push-effects";
 import { reasonOf } from "@berth/runtime/agent-error";
@@ -12,13 +11,14 @@ import type { Session } from "../core/session.ts";
 import type { FleetOptions } from "../membership/fleet-options.ts";
 import type { ListView } from "../output/list-view.ts";
 import type { OutcomeOptions } from "../output/outcomes.ts";
+import { type PreviewedChange, withSettledDisks } from "./settled-disks.ts";
 
 export interface PreviewOptions extends FleetOptions, OutcomeOptions, ConfirmOptions {}
 
 export interface Candidate extends PolicyContent {
   readonly first?: string | undefined;
   readonly isWithdrawn?: boolean;
-  readonly undone?: readonly PromiseChange[] | undefined;
+  readonly undone?: readonly PreviewedChange[] | undefined;
   /** Set if a guest command has changed nothing else, and has described its effect itself. */
   readonly guests?: readonly WantedGuest[] | undefined;
 }
@@ -39,9 +39,9 @@ const ownFilesCaveat = "Other hosts' own files are not known here: they are assu
 
 export async function showPush(candidate: Candidate, options: PreviewOptions, session: Session): Promise<void> {
   const { effects: direct, warnings, self } = await preview(candidate, options, session);
-  const undone = candidate.undone?.map(
-    ({ kind, name, text }): PushEffect => ({ kind, name, host: null, effect: "undo", reason: text }),
-  );
+  const undone = candidate.undone
+    ?.filter(({ isKept }) => !isKept)
+    .map(({ kind, name, text }): PushEffect => ({ kind, name, host: null, effect: "undo", reason: text }));
   const effects = [...direct, ...(undone ?? [])];
   if (effects.length > 0 || options.output !== "table") {
     await session.list(effectView, effects, { output: options.output, headers: true }, { asSeenBy: self });
@@ -78,13 +78,15 @@ async function briefPreview(candidate: Candidate, options: PreviewOptions, sessi
 }
 
 async function preview(candidate: Candidate, options: PreviewOptions, session: Session) {
-  const [{ evaluateForFleet }, { pushEffects }, { capacityWarnings }, { config }, client] = await Promise.all([
-    import("@berth/agent/status/views/fleet-evaluation"),
-    import("@berth/agent/status/views/push-effects"),
-    import("@berth/agent/status/views/push-capacity"),
-    readDaemonConfig(options, session),
-    connect(options, session),
-  ]);
+  const [{ promiseChanges }, { evaluateForFleet }, { pushEffects }, { capacityWarnings }, { config }, client] =
+    await Promise.all([
+      import("@berth/agent/policy/rollout/promise-changes"),
+      import("@berth/agent/status/views/fleet-evaluation"),
+      import("@berth/agent/status/views/push-effects"),
+      import("@berth/agent/status/views/push-capacity"),
+      readDaemonConfig(options, session),
+      connect(options, session),
+    ]);
   const [snapshot, books, { items: guests }] = await Promise.all([
     client.snapshot(),
     client.books(),
@@ -99,6 +101,8 @@ async function preview(candidate: Candidate, options: PreviewOptions, session: S
   const newest = newestDocument(config.stateDir);
   const onCanary = newest?.first && (await evaluate(newest))?.get(newest.first);
   if (newest?.first && onCanary) before.set(newest.first, onCanary);
+  const allOf = (hosts: typeof next) => [...hosts.values()].flatMap(({ promises }) => promises);
+  const changes = await withSettledDisks(promiseChanges(allOf(before), allOf(next)), options, session);
   return {
     self,
     warnings: capacityWarnings(books, next).map((text) => `warning: ${text}.`),
@@ -110,6 +114,7 @@ async function preview(candidate: Candidate, options: PreviewOptions, session: S
       current: policy.promises,
       guests,
       placement: books,
+      kept: changes.filter(({ isKept }) => isKept),
     }),
   };
 }

@@ -14,6 +14,7 @@ import { lostUpdates, noteUndone, policyChanges } from "./lost-updates.ts";
 import { loadAndPack } from "./pack.ts";
 import { readBase, sourceOf, writeBase } from "./policy-base.ts";
 import { showPush } from "./push-preview.ts";
+import { withSettledDisks } from "./settled-disks.ts";
 import { findSigner, type Invocation, reportPush, type SignOptions, sign } from "./sign.ts";
 
 export interface PushOptions extends SignOptions {
@@ -62,7 +63,8 @@ export async function pushFiles(
   await requireSame(stateDir);
   const source = sourceOf(base, options.operator ?? requesterName(session));
   const lost = await lostUpdates(content, base && { ...base, source }, newest, config);
-  if (lost !== undefined && options.dryRun !== true) noteUndone(lost, session);
+  const undone = lost && (await withSettledDisks(lost.undone, options, session));
+  if (undone !== undefined && options.dryRun !== true) noteUndone(undone, session);
   if (lost !== undefined && options.force !== true) {
     if (options.dryRun !== true)
       throw new CliError("REFUSED", lost.why, {
@@ -71,7 +73,7 @@ export async function pushFiles(
       });
     session.note(`warning: ${lost.why}. The push needs --force.`, "yellow");
   }
-  const wanted = { ...content, first: options.first, undone: lost?.undone };
+  const wanted = { ...content, first: options.first, undone };
   if (base === undefined || newest === undefined) return sign(invocation, wanted, session);
   const marked = await withCommandEdits(content, newest, await policyChanges(newest, content, config), {
     command: act === "policy edit" ? act : undefined,
@@ -97,7 +99,7 @@ export async function rollBack(options: SignOptions & { readonly to?: number }, 
   }
   // A rollback must work even if the newest policy cannot be evaluated.
   await policyChanges(newestDocument(stateDir) ?? content, content, config).then(
-    (undone) => noteUndone({ undone }, session),
+    async (undone) => noteUndone(await withSettledDisks(undone, options, session), session),
     (error: unknown) => session.note(`What this undoes is unknown: ${reasonOf(error)}`),
   );
   await sign({ act: "policy rollback", options }, { ...content, isWithdrawn: withdrawal !== undefined }, session);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseEnd, parsePeriod, parseTime } from "../../src/core/period.ts";
+import { parseEnd, parseLimit, parsePeriod, parseTime } from "../../src/core/period.ts";
 
 test("parseEnd picks the next occurrence of a time of day, and rejects a past date", () => {
   const at = (day: number, hour: number) => new Date(2026, 4, day, hour).getTime();
@@ -45,4 +45,24 @@ test.each([
 
 test.each(["", "2026-02-31", "2026-13-01", "25:00", "last week", "01/12/2026"])("rejects %j as a time", (text) => {
   expect(() => parseTime("--since", text, now.getTime())).toThrow(/--since: .*yesterday/);
+});
+
+test.each([
+  ["yesterday", new Date(2026, 11, 20, 23, 59, 59, 999)],
+  ["today", new Date(2026, 11, 21, 23, 59, 59, 999)],
+  ["2026-12-01", new Date(2026, 11, 1, 23, 59, 59, 999)],
+  ["yesterday 23:00", new Date(2026, 11, 20, 23, 0, 59, 999)],
+  ["05:00", new Date(2026, 11, 21, 5, 0, 59, 999)],
+  ["2026-12-01T14:30:05Z", new Date(Date.UTC(2026, 11, 1, 14, 30, 5, 999))],
+  ["20261201T143005Z", new Date(Date.UTC(2026, 11, 1, 14, 30, 5, 999))],
+  ["2026-12-01T14:30:05.2Z", new Date(Date.UTC(2026, 11, 1, 14, 30, 5, 299))],
+  ["2026-12-01T14:30:05.234Z", new Date(Date.UTC(2026, 11, 1, 14, 30, 5, 234))],
+  ["@1000", new Date(1_000_999)],
+  ["2h", new Date(2026, 11, 21, 3)],
+])("the upper limit %s includes its whole last unit", (text, expected) => {
+  expect(new Date(parseLimit("--at", text, now.getTime()))).toEqual(expected);
+});
+
+test.each(["23:00", "2026-12-22"])("rejects %s as an upper limit, because it is in the future", (text) => {
+  expect(() => parseLimit("--at", text, now.getTime())).toThrow("is in the future");
 });

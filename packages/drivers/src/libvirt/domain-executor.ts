@@ -10,6 +10,7 @@ import {
   unfinishedCopyProblem,
 } from "@berth/storage";
 import type { Connection, Domain, DomainState } from "node-libvirt";
+import { refuseBackupFiles } from "./backup-disks.ts";
 import type { DomainStops } from "./domain-stops.ts";
 import { guestProcess } from "./guest-process.ts";
 import { isDaemonError, isLibvirtCode, isUnknownFlag } from "./libvirt-failure.ts";
@@ -108,7 +109,7 @@ export class DomainExecutor {
     const { domains } = this.#connection;
     const definition = rootOf(await domains.xml(domain, { inactive: true }));
     await refreshPoolsOf(this.#connection, definition);
-    await this.#refuseUnfinishedCopy(definition);
+    await Promise.all([this.#refuseUnfinishedCopy(definition), refuseBackupFiles(this.#connection, definition)]);
     await writeSeed(definition);
     if (discardSave) await this.#removeManagedSave(domain);
     await this.#transition(domain, ["shutoff", "crashed"], paused ? "paused" : "running", async () => {

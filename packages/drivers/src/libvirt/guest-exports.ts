@@ -2,10 +2,12 @@
  * Exports a running guest's disks over NBD, as they were at one moment (libvirt's pull mode). QEMU keeps what the guest
  * overwrites in scratch files, and never waits for the reader. So a slow copy cannot keep the guest from pausing.
  */
+
 import { setTimeout as delay } from "node:timers/promises";
 import { childrenNamed, descend, newElement, writeXml, type XmlElement } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
 import { readUtf8 } from "@berth/runtime/state/read-file";
+import { imageFiles } from "@berth/storage";
 import { type Connection, connect, type Domain, LibvirtError } from "node-libvirt";
 import { rootOf } from "./migration/running-disks.ts";
 
@@ -31,8 +33,8 @@ export class GuestExports {
     throw new AgentError("OPERATION_FAILED", `libvirt names no directory for ${this.#domain.name}`);
   }
 
-  /** @param scratchFiles by the target of each disk @returns the NBD address of each disk */
-  async begin(scratchFiles: ReadonlyMap<string, string>): Promise<ReadonlyMap<string, string>> {
+  /** @param scratchFiles by the target of each disk @returns the export of each disk */
+  async begin(scratchFiles: ReadonlyMap<string, string>): Promise<ReadonlyMap<string, imageFiles.ImageFile>> {
     const socket = `${this.directory}/${socketName}`;
     const disks = [...scratchFiles].map(([name, file]) =>
       newElement("disk", { name, type: "file", backup: "yes" }, [newElement("scratch", { file })]),
@@ -40,8 +42,7 @@ export class GuestExports {
     const parts = [newElement("server", { transport: "unix", socket }), newElement("disks", {}, disks)];
     const xml = writeXml(newElement("domainbackup", { mode: "pull" }, parts));
     await this.#libvirt.domains.beginBackup(this.#domain, xml, null, { deadlineMs: Number.POSITIVE_INFINITY });
-    const addressOf = (target: string) => `nbd+unix:///${target}?socket=${encodeURIComponent(socket)}`;
-    return new Map([...scratchFiles.keys()].map((target) => [target, addressOf(target)]));
+    return new Map([...scratchFiles.keys()].map((target) => [target, imageFiles.nbdImage(socket, target)]));
   }
 
   async isOpen(): Promise<boolean> {

@@ -126,6 +126,10 @@ export class GuestImages {
     return this.#libvirt.domains.resume(this.#domain);
   }
 
+  destroy(): Promise<void> {
+    return this.#libvirt.domains.destroy(this.#domain);
+  }
+
   setClock(): Promise<void> {
     return setClock(this.#libvirt, this.#domain);
   }

@@ -69,6 +69,15 @@ export class GuestOverlays {
     await this.#libvirt.domains.define(writeXml(mapDisks(before, (disk) => withoutBacking(disk, overlay.path))));
   }
 
+  /** Puts an overlay that QEMU has dropped back above its base, in the persistent definition. */
+  async defineWith(overlay: Overlay): Promise<void> {
+    const present = disksByTarget(await this.#definition()).get(overlay.target);
+    const before = await this.#definition({ inactive: true, secure: true });
+    const change = (disk: XmlElement) =>
+      present && sameSource(disk, present) ? withImageOf(disk, withBacking(present, overlay)) : disk;
+    await this.#libvirt.domains.define(writeXml(mapDisks(before, change)));
+  }
+
   /**
    * Whether the running guest's AppArmor profile forbids a commit. libvirt 9 denies writes to backing images whenever it
    * generates the profile, and that overrides the permission which it adds for a commit.
@@ -119,9 +128,9 @@ export class GuestOverlays {
     return found && type.endsWith("commit");
   }
 
-  /** libvirt deletes the overlay afterward, as QEMU's user. */
+  /** libvirt deletes a top overlay afterward, as QEMU's user. A lower one must stay until its merge is checked. */
   beginCommit({ target, path }: Overlay, isTop: boolean): Promise<void> {
-    const flags = { shallow: true, delete: true, active: isTop };
+    const flags = { shallow: true, delete: isTop, active: isTop };
     return this.#libvirt.domains.blockCommit(this.#domain, target, null, isTop ? null : path, 0, flags, noDeadline);
   }
 
@@ -176,6 +185,15 @@ function withoutBacking(image: XmlElement, path: string): XmlElement {
   if (below === undefined) return image;
   if (describeSource(below) !== path) return withChild(image, withoutBacking(below, path));
   return next === undefined ? withoutChildren(image, "backingStore") : withChild(image, next);
+}
+
+function withBacking(image: XmlElement, overlay: Overlay): XmlElement {
+  const [below] = backingChain(image);
+  if (below !== undefined && describeSource(below) === overlay.path) return image;
+  if (below !== undefined && backingChain(image).map(describeSource).slice(1).includes(overlay.base))
+    return withChild(image, withBacking(below, overlay));
+  const parts = [newElement("format", { type: "qcow2" }), newElement("source", { file: overlay.path }), below];
+  return withChild(image, newElement("backingStore", { type: "file" }, parts));
 }
 
 function onBases(definition: XmlElement, overlays: readonly Overlay[]): XmlElement {

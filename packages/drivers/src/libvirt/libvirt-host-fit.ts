@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { attributeOf, childNamed, childrenNamed, descend, parseXml, textOf, type XmlElement } from "@berth/domain-xml";
 import { readUtf8 } from "@berth/runtime/state/read-file";
-import { locatePath, statPaths } from "@berth/storage";
+import { filesOfBackups, hasBackupFolderName, statPaths } from "@berth/storage";
 import { type Connection, connect } from "node-libvirt";
 import type { FitContext, HostFit, Requirement, Shortfall } from "../host-fit.ts";
 import { cpuObstacle } from "./cpu-comparison.ts";
@@ -61,15 +61,25 @@ export async function findShortfalls(
   const directories = files.flatMap((each) => searchedDirectories(pathOf(each) ?? "/", each.use, context.disks));
   const probe = new HostProbe(connection, context.promisedNetworks);
   const others = new Set(requirements.filter((each) => each.kind !== "path" && each.kind !== "volume"));
-  const [statuses, qemuUid, results] = await Promise.all([
+  const [statuses, ofBackups, qemuUid, results] = await Promise.all([
     statPaths([...paths, ...directories], context.disks),
+    // This check is periodic, so it looks only at paths with the name of a backup's folder. A start looks at all.
+    filesOfBackups(
+      paths.filter((path) => hasBackupFolderName(path, context.disks)),
+      context.disks,
+    ),
     directories.length === 0 ? undefined : qemuUidOf(connection),
     Promise.all([...others].map(async (each) => [each, await probe.check(each)] as const)),
   ]);
   const found = new Map<Requirement, Shortfall>();
   for (const file of files) {
     const shortfall = fileShortfall(file, pathOf(file), { statuses, qemuUid, disks: context.disks });
-    if (shortfall !== undefined && !isHidden(pathOf(file), context)) found.set(file, shortfall);
+    if (ofBackups.includes(pathOf(file) ?? ""))
+      found.set(file, {
+        why: `${file.what} ${pathOf(file)} belongs to a backup`,
+        remedy: "give the guest a copy of it",
+      });
+    else if (shortfall !== undefined) found.set(file, shortfall);
   }
   for (const [requirement, shortfall] of results) if (shortfall !== undefined) found.set(requirement, shortfall);
   return found;
@@ -78,11 +88,6 @@ export async function findShortfalls(
 async function qemuUidOf({ host }: Connection): Promise<number | undefined> {
   const uid = /<baselabel type='\w+'>\+(\d+):/.exec(await host.capabilities())?.[1];
   return uid === undefined ? undefined : Number(uid);
-}
-
-/** Under systemd's `PrivateTmp` the agent does not see the /tmp and /var/tmp that QEMU sees. */
-function isHidden(path: string | null | undefined, { disks }: FitContext): boolean {
-  return path?.includes("/tmp/") === true && locatePath(path, disks)?.mount.root.includes("/systemd-private-") === true;
 }
 
 /** @param path null for a volume that QEMU reaches over the network, undefined for one in no active pool */

@@ -264,6 +264,8 @@ export const hostReports = {
       isSetUp: z.boolean(),
       /** Why the sender cannot use the directory. */
       problem: text.exactOptional(),
+      /** Other users of the sender can read the directory, and no set-up has accepted that. */
+      isExposed: z.literal(true).exactOptional(),
       guests: z.array(guestBackups).max(16 * count),
     },
   },

@@ -27,6 +27,8 @@ export interface Manifest {
   readonly parent?: string | undefined;
   /** The version of the guest's state record at that time. */
   readonly record?: { readonly epoch: number; readonly serial: number } | undefined;
+  /** The guest's `deletedEpoch` at that time, or 0. Release 0.5.0 has stored none. */
+  readonly afterEpoch?: number | undefined;
   readonly disks: readonly BackedUpDisk[];
   readonly files: Readonly<Record<string, { readonly bytes: number; readonly sha256: string }>>;
   /** One sentence for each part of the guest that the backup lacks. */
@@ -62,11 +64,13 @@ export interface Catalog {
 export interface GuestIdentity {
   readonly uuid: string;
   /** The disks that the guest writes to now. */
-  readonly disks: readonly (DiskFingerprint & { readonly place: string })[];
+  readonly disks: readonly (DiskFingerprint & { readonly place: string; readonly target: string })[];
   /** Their backing images, and the disks that it has moved from. */
   readonly earlierPlaces: readonly string[];
   /** The last epoch of an earlier guest with its UUID. A new file may have the path and the inode of a deleted one. */
   readonly deletedEpoch?: number | undefined;
+  /** The series that it was restored from, which it continues even after a deletion. */
+  readonly restoredSeries?: readonly string[];
 }
 
 /** The backups of one UUID. */
@@ -74,6 +78,7 @@ export class GuestBackups {
   /** Newest first. */
   readonly all: readonly Backup[];
   readonly #byName: ReadonlyMap<string, Backup>;
+  readonly #own = new WeakMap<GuestIdentity, ReadonlySet<Backup>>();
 
   constructor(backups: readonly Backup[]) {
     this.all = backups.toSorted((a, b) => b.serial - a.serial || b.createdMs - a.createdMs);
@@ -100,7 +105,11 @@ export class GuestBackups {
     const damaged = chain.find(({ check }) => check?.problem !== undefined);
     if (damaged === backup) return backup.check?.problem;
     if (damaged !== undefined) return `it is based on ${damaged.name}, in which ${damaged.check?.problem}`;
-    const missing = chain.at(-1)?.parent;
+    return this.missingBaseOf(backup);
+  }
+
+  missingBaseOf(backup: Backup): string | undefined {
+    const missing = this.chainOf(backup).at(-1)?.parent;
     return missing && `it is based on ${missing}, which is missing`;
   }
 
@@ -110,8 +119,27 @@ export class GuestBackups {
 
   /** Returns the backups of this very guest, without those of another that has had its name. Newest first. */
   of(guest: GuestIdentity): readonly Backup[] {
-    const { series } = this.all.find((backup) => hasDiskOf(backup, guest)) ?? {};
-    return this.all.filter((backup) => backup.series === series);
+    const { deletedEpoch = 0, restoredSeries = [] } = guest;
+    const isRestored = ({ series }: Backup) => restoredSeries.includes(series);
+    const isOfDeleted = ({ record, afterEpoch }: Backup) =>
+      guest.deletedEpoch !== undefined &&
+      ((record?.epoch ?? Infinity) <= deletedEpoch || (afterEpoch ?? Infinity) < deletedEpoch);
+    // Whatever precedes a backup of the deleted guest is not the present guest's either.
+    const deletedSerial = this.all.find(isOfDeleted)?.serial ?? -1;
+    const possible = this.all.filter((backup) => backup.serial > deletedSerial || isRestored(backup));
+    const { series } = possible.find((backup) => isRestored(backup) || hasDiskOf(backup, guest)) ?? {};
+    return possible.filter((backup) => backup.series === series);
+  }
+
+  isOf(guest: GuestIdentity, backup: Backup): boolean {
+    if (!this.#own.has(guest)) this.#own.set(guest, new Set(this.of(guest)));
+    return this.#own.get(guest)?.has(backup) === true;
+  }
+
+  /** Release 0.5.0 could continue a deleted guest's series with the backups of its successor, so the guest is asked too. */
+  byOwner(present: GuestIdentity | undefined): readonly (readonly Backup[])[] {
+    const ownerOf = (backup: Backup) => (present && this.isOf(present, backup) ? "present" : backup.series);
+    return [...Map.groupBy(this.all, ownerOf).values()];
   }
 
   lastGood(among: readonly Backup[]): Backup | undefined {
@@ -138,11 +166,12 @@ export function monthOf({ name }: Pick<Folder, "name">): number {
 }
 
 /** A local disk gets another fingerprint whenever a migration copies it, so only its path counts. */
-function hasDiskOf({ disks, record }: Backup, guest: GuestIdentity): boolean {
+function hasDiskOf({ disks }: Backup, guest: GuestIdentity): boolean {
   return disks.some((saved) => {
-    const current = guest.disks.find(({ place }) => place === saved.place);
+    // A successor may have been given the earlier guest's disk as a further one.
+    const candidates = guest.disks.filter(({ target }) => target === saved.target);
+    const current = (candidates.length > 0 ? candidates : guest.disks).find(({ place }) => place === saved.place);
     if (current === undefined) return guest.earlierPlaces.includes(saved.place);
-    if (record !== undefined && record.epoch <= (guest.deletedEpoch ?? -1)) return false;
     const isComparable = [saved, current].every(({ shared, ids }) => shared && ids.length > 0);
     // The name of a pool's volume is never used twice.
     return !isComparable || volumeNameIn(saved.place) !== undefined || isSameDisk(saved, current);

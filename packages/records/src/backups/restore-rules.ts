@@ -1,4 +1,5 @@
 /** Decides which backup a restore uses, and what `berth restore --all` may replace. */
+import type { FirmwareTraits } from "@berth/domain-xml";
 import { Refusal } from "../refusal.ts";
 import { isComplete, type StateRecord } from "../state-record.ts";
 import { type Backup, type Catalog, GuestBackups, type GuestIdentity } from "./catalog.ts";
@@ -24,21 +25,22 @@ export function backupsNamed(catalog: Catalog, { guest, identity }: BackupChoice
 export function chooseBackup(catalog: Catalog, choice: BackupChoice) {
   const { guest, identity, atMs = Number.POSITIVE_INFINITY, name } = choice;
   const byUuid = GuestBackups.byUuid(catalog);
-  const own = (identity && byUuid.get(identity.uuid)?.of(identity)) ?? [];
+  const own = new Set(identity && byUuid.get(identity.uuid)?.of(identity));
   const matching = backupsNamed(catalog, choice).filter(
     (each) => each.createdMs <= atMs && each.name === (name ?? each.name),
   );
-  const backup = matching.find((each) => own.includes(each)) ?? matching[0];
+  const backup = matching.find((each) => own.has(each)) ?? matching[0];
   if (backup === undefined)
     throw new Refusal(`${guest} has no ${(name ?? choice.atMs) === undefined ? "" : "such "}backup`);
   const backups = byUuid.get(backup.uuid) as GuestBackups;
   const later = catalog.unreadable.find((each) => each.uuid === backup.uuid && each.name > backup.name);
   if (later !== undefined && (name ?? choice.atMs) === undefined)
     throw new Refusal(`the manifest of ${later.name} cannot be read; choose an earlier backup with --at`);
-  const problem = backups.problemOf(backup);
-  if (problem !== undefined)
-    throw new Refusal(`the backup ${backup.name} is damaged: ${problem}; choose another one with --at`);
-  return { backup, chain: backups.chainOf(backup), isOwn: own.includes(backup) };
+  const missing = backups.missingBaseOf(backup);
+  if (missing !== undefined)
+    throw new Refusal(`the backup ${backup.name} is damaged: ${missing}; choose another one with --at`);
+  // A restore verifies the chain itself, and the cause of an earlier verdict may be gone.
+  return { backup, isOwn: own.has(backup), earlierDamage: backups.problemOf(backup) };
 }
 
 export type DiskSurvival =
@@ -51,26 +53,81 @@ export interface LossFacts {
   /** Why a later state of the guest may exist than its record and its backup describe. */
   readonly newerState: string | undefined;
   readonly record: StateRecord | undefined;
+  /** The host that has a process of the guest, or may have one. */
+  readonly processOn: string | undefined;
+  /** The disks that the backup lacks. */
+  readonly unsaved: readonly string[];
 }
 
 /** `record`: the disks have survived, but nothing else says how the guest is defined. */
 export type Loss = { readonly restores: "nothing" | "record" | "everything" } | { readonly waitsFor: string };
 
 /** A surviving disk is newer than its backup, so only a guest whose disks are all proven lost gets new ones. */
-export function lossOf({ disks, newerState, record }: LossFacts): Loss {
+export function lossOf({ disks, newerState, record, processOn, unsaved }: LossFacts): Loss {
   const unknown = disks.find((disk) => disk.is === "unknown");
   const [present, missing] = [disks.find(({ is }) => is === "present"), disks.find(({ is }) => is === "missing")];
   if (unknown !== undefined) return { waitsFor: `${unknown.place} may have survived: ${unknown.why}` };
   if (missing === undefined && record !== undefined && isComplete(record)) return { restores: "nothing" };
+  // A process keeps a removed file open, and has all its data.
+  if (processOn !== undefined && missing === undefined) return { restores: "nothing" };
+  if (processOn !== undefined)
+    return {
+      waitsFor: `its process on ${processOn} may still have ${missing?.place} open; save that disk with \`virsh blockcopy\` before the guest stops`,
+    };
   if (newerState !== undefined) return { waitsFor: newerState };
   if (missing === undefined) return { restores: "record" };
-  return present === undefined
+  if (present !== undefined)
+    return { waitsFor: `${missing.place} is lost, but ${present.place} has survived and is newer than the backup` };
+  return unsaved[0] === undefined
     ? { restores: "everything" }
-    : { waitsFor: `${missing.place} is lost, but ${present.place} has survived and is newer than the backup` };
+    : { waitsFor: `${unsaved[0]} is lost, and the backup lacks it` };
 }
 
 /** Whether the record's firmware state is at least as new as that of the backup. */
 export function hasNewerFirmware(record: StateRecord | undefined, { record: saved }: Backup): record is StateRecord {
   if (record === undefined || !isComplete(record)) return false;
   return saved === undefined || (record.epoch - saved.epoch || record.serial - saved.serial) >= 0;
+}
+
+export interface FirmwareFacts {
+  readonly saved: FirmwareTraits;
+  readonly present: FirmwareTraits;
+  readonly hasTpmState: boolean;
+  /** The sizes of the variable stores: in the backup, in the present template, and the guest's present one. */
+  readonly savedBytes: number | undefined;
+  readonly templateBytes: number | undefined;
+  readonly presentBytes: number | undefined;
+}
+
+/** Says why a guest's present firmware cannot use the state in its backup. */
+export function firmwareMisfit(facts: FirmwareFacts): string | undefined {
+  return (facts.hasTpmState ? tpmMisfit(facts) : undefined) ?? (facts.savedBytes ? variablesMisfit(facts) : undefined);
+}
+
+function tpmMisfit({ saved: { tpm: then }, present: { tpm: now } }: FirmwareFacts): string | undefined {
+  if (now === undefined) return "it has the state of a TPM, and the guest has none";
+  if (then?.version !== now.version) return `its TPM has version ${then?.version}, and the guest's has ${now.version}`;
+  const isStoredAlike = then.isFile === now.isFile && then.secret === now.secret;
+  return isStoredAlike ? undefined : "its TPM state has another encryption or another kind of source";
+}
+
+/** A firmware with a store of another size boots, but never writes to it. */
+function variablesMisfit({
+  saved,
+  present,
+  savedBytes,
+  templateBytes,
+  presentBytes,
+}: FirmwareFacts): string | undefined {
+  const [then, now] = [saved.nvram, present.nvram];
+  if (now === undefined) return "it has UEFI variables, and the guest has no UEFI firmware";
+  if (then?.format !== now.format) return `its UEFI variables are ${then?.format}, and the guest's are ${now.format}`;
+  const hasSameLoader = then.loader === now.loader;
+  if (hasSameLoader && now.loader !== undefined) return undefined;
+  // The present store may date from the earlier loader, so it counts only where libvirt chooses the firmware.
+  const bytes = templateBytes ?? (hasSameLoader ? (presentBytes ?? savedBytes) : undefined);
+  if (bytes === undefined) return `its UEFI variables are for ${then.loader ?? "another firmware"}`;
+  return bytes === savedBytes
+    ? undefined
+    : `its UEFI variables take ${savedBytes} bytes, and the guest's firmware needs ${bytes}`;
 }

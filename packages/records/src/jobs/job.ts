@@ -18,6 +18,8 @@ interface StepTraits {
   readonly isDeferrable?: true;
   /** The step stops, starts or deletes the guest, which a hold forbids. */
   readonly changesPower?: true;
+  /** The step's paths become disks of its guest: files that it has created, or an existing one. */
+  readonly gives?: "created" | "existing";
 }
 
 const traits = {
@@ -29,24 +31,24 @@ const traits = {
   undefine: { isPolicyOnly: true, isRepeatable: true, runsAnywhere: true },
   /** Removes the promise of a deleted guest. */
   forget: { isPolicyOnly: true, isRepeatable: true, runsAnywhere: true },
-  "new-disk": { isReversible: true, isDeferrable: true },
-  "create-disk": { isReversible: true },
-  "use-disk": { isReversible: true, onlyChecks: true },
+  "new-disk": { gives: "created", isReversible: true, isDeferrable: true },
+  "create-disk": { gives: "created", isReversible: true },
+  "use-disk": { gives: "existing", isReversible: true, onlyChecks: true },
   "grow-disk": {},
-  clone: { isReversible: true },
+  clone: { gives: "created", isReversible: true },
   "create-snapshot": {},
   "revert-snapshot": { isDestructive: true, runsAnywhere: true },
   "delete-snapshot": { runsAnywhere: true },
   "delete-disks": { runsAnywhere: true },
   "delete-volumes": { runsAnywhere: true },
-  "move-disk": {},
+  "move-disk": { gives: "created" },
   "repair-replicas": {},
   "verify-replicas": {},
   /** These two change nothing of a guest, so they never count as begun, and wait whenever they have to yield. */
   "back-up": { runsAnywhere: true },
   "verify-backups": { runsAnywhere: true },
   /** Fills new volumes from a backup. */
-  restore: { isReversible: true, runsAnywhere: true },
+  restore: { gives: "created", isReversible: true, runsAnywhere: true },
   /** Gives a guest that is off its restored disks and firmware state. */
   "use-restored": { isRepeatable: true, runsAnywhere: true },
 } satisfies Record<string, StepTraits>;

@@ -67,9 +67,16 @@ export function* describeImages(
       return modifiedMs === undefined ? [] : [{ path, modifiedMs }];
     }),
   ].slice(-rememberedMax);
+  const gone = (held?.disks ?? []).flatMap((disk) =>
+    chainOf(disk).some((each) => used.has(each)) ? [] : disk.source.place,
+  );
+  const formerDisks = [...new Set([...(held?.extension?.formerDisks ?? []), ...gone])].filter(
+    (place) => !used.has(place),
+  );
   return {
     change: {
       bases,
+      formerDisks: formerDisks.slice(-rememberedMax),
       backupFiles,
       retired,
       mounts: Object.fromEntries(mounts),

@@ -15,6 +15,28 @@ describe("a guest's backups", () => {
     expect([own({ deletedEpoch: 3 }), own({ deletedEpoch: 2 })]).toEqual([0, 1]);
   });
 
+  test("do not pass to a successor that has moved from the same path, or has the old disk as a further one", () => {
+    const other = { ...disk, place: "/srv/other.qcow2" };
+    expect(own({ disks: [other], earlierPlaces: [disk.place], deletedEpoch: 3 })).toBe(0);
+    expect(own({ disks: [other, { ...disk, target: "vdb" }] })).toBe(0);
+    expect(own({ disks: [{ ...disk, target: "sda" }] })).toBe(1);
+  });
+
+  test("do not include those that a deleted guest made before its first run", () => {
+    const serials = (backups: readonly Backup[]) =>
+      new GuestBackups(backups).of({ ...db, deletedEpoch: 3 }).map(({ serial }) => serial);
+    const unrecorded = (day: number, afterEpoch?: number) => backup(day, undefined, { record: undefined, afterEpoch });
+    expect(serials([unrecorded(1), backup(2), unrecorded(3)])).toEqual([3]);
+    expect(serials([unrecorded(1, 0), unrecorded(2, 3)])).toEqual([2]);
+  });
+
+  test("return to a deleted guest that is restored from one of them", () => {
+    const restored = { disks: [{ ...disk, place: "/srv/restored.qcow2" }], deletedEpoch: 3 };
+    expect([own({ ...restored, restoredSeries: ["first"] }), own({ ...restored, restoredSeries: ["x"] })]).toEqual([
+      1, 0,
+    ]);
+  });
+
   test("stay its own when a local disk, an unreadable one or a pool's volume has another fingerprint", () => {
     const volume = { place: "/srv/berth-db-vda-0f0f0f0f.qcow2" };
     expect(own({ disks: [{ ...disk, shared: false, ids: ["inode 2"] }] })).toBe(1);

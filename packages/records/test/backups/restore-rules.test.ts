@@ -1,6 +1,13 @@
 import { describe, expect, test } from "vitest";
 import type { Catalog } from "../../src/backups/catalog.ts";
-import { chooseBackup, hasNewerFirmware, type LossFacts, lossOf } from "../../src/backups/restore-rules.ts";
+import {
+  chooseBackup,
+  type FirmwareFacts,
+  firmwareMisfit,
+  hasNewerFirmware,
+  type LossFacts,
+  lossOf,
+} from "../../src/backups/restore-rules.ts";
 import type { StateRecord } from "../../src/state-record.ts";
 import { backup, catalogOf, chain, damaged, db, disk, nameOf, timeOf } from "./example-backups.ts";
 
@@ -21,7 +28,9 @@ describe("a restore", () => {
   });
 
   test("never takes an older backup in place of a damaged one", () => {
-    expect(() => chosen(catalogOf([backup(1), backup(2, 1, damaged)]))).toThrow("is damaged: rot");
+    const doubtful = chooseBackup(catalogOf([backup(1), backup(2, 1, damaged)]), { guest: "db", identity: db });
+    expect([doubtful.backup.serial, doubtful.earlierDamage]).toEqual([2, "rot"]);
+    expect(() => chosen(catalogOf([backup(1), backup(3, 2)]))).toThrow(`${nameOf(2)}, which is missing`);
     const unreadable = (day: number) => catalogOf([backup(2)], { unreadable: [{ uuid: "u", name: nameOf(day) }] });
     expect(() => chosen(unreadable(3))).toThrow("cannot be read");
     expect([chosen(unreadable(1)), chosen(unreadable(3), { atMs: timeOf(2) })]).toEqual([
@@ -43,9 +52,19 @@ describe("a restore", () => {
     [["missing"], { newerState: "h2 is away" }, "h2 is away"],
     [["missing", "present"], {}, "/0 is lost, but /1 has survived and is newer than the backup"],
     [["missing", "unknown"], {}, "/1 may have survived: it hangs"],
+    [["missing"], { unsaved: ["/0"] }, "/0 is lost, and the backup lacks it"],
+    [["present"], { processOn: "h2", record: incomplete }, "nothing"],
+    [["missing"], { processOn: "h2" }, expect.stringContaining("its process on h2 may still have /0 open")],
   ])("of all guests treats the disks %j with %j so: %s", (states, more, outcome) => {
     const disks = states.map((is, index) => ({ place: `/${index}`, is, why: "it hangs" }));
-    const loss = lossOf({ disks, record: record(), newerState: undefined, ...more } as LossFacts);
+    const loss = lossOf({
+      disks,
+      record: record(),
+      newerState: undefined,
+      processOn: undefined,
+      unsaved: [],
+      ...more,
+    } as LossFacts);
     expect(Object.values(loss)).toEqual([outcome]);
   });
 
@@ -68,5 +87,53 @@ describe("a restore", () => {
   test("heeds only the unreadable manifests of later backups of the same guest", () => {
     expect(chosen(catalogOf([backup(2)], { unreadable: [{ uuid: "u", name: nameOf(2) }] }))).toEqual([2, true]);
     expect(chosen(catalogOf([backup(2)], { unreadable: [{ uuid: "v", name: nameOf(3) }] }))).toEqual([2, true]);
+  });
+});
+
+describe("saved firmware state", () => {
+  const nvram = { loader: "CODE", template: "VARS", format: "raw" };
+  const tpm = { version: "2.0", isFile: false, secret: undefined };
+  const chosen = { ...nvram, loader: undefined };
+  const unknown = { templateBytes: undefined, presentBytes: undefined };
+
+  test.each<[string, Partial<FirmwareFacts>, string | undefined]>([
+    ["the same hardware, whatever its template's size", { templateBytes: 9 }, undefined],
+    [
+      "another loader with a store of the same size",
+      { present: { tpm, nvram: { ...nvram, loader: "SB" } } },
+      undefined,
+    ],
+    [
+      "a loader with a larger store",
+      { present: { tpm, nvram: { ...nvram, loader: "4M" } }, templateBytes: 9 },
+      "needs 9",
+    ],
+    [
+      "another loader without a template",
+      { present: { tpm, nvram: { ...nvram, loader: "4M" } }, templateBytes: undefined },
+      "are for CODE",
+    ],
+    [
+      "a chosen firmware with a larger store",
+      { saved: { tpm, nvram: chosen }, present: { tpm, nvram: chosen }, ...unknown, presentBytes: 9 },
+      "needs 9",
+    ],
+    [
+      "a chosen firmware without a store",
+      { saved: { tpm, nvram: chosen }, present: { tpm, nvram: chosen }, ...unknown },
+      undefined,
+    ],
+    ["another format", { present: { tpm, nvram: { ...nvram, format: "qcow2" } } }, "are qcow2"],
+    ["a BIOS", { present: { tpm } }, "no UEFI firmware"],
+    ["a BIOS, if it has no variables", { present: { tpm }, savedBytes: undefined }, undefined],
+    ["no TPM", { present: { nvram } }, "the guest has none"],
+    ["no TPM, if it has no TPM state", { present: { nvram }, hasTpmState: false }, undefined],
+    ["another version of the TPM", { present: { nvram, tpm: { ...tpm, version: "1.2" } } }, "has 1.2"],
+    ["an encrypted TPM", { present: { nvram, tpm: { ...tpm, secret: "s" } } }, "another encryption"],
+    ["a TPM in one file", { present: { nvram, tpm: { ...tpm, isFile: true } } }, "another kind of source"],
+  ])("meets %s", (_, change, misfit) => {
+    const sizes = { savedBytes: 4, templateBytes: 4, presentBytes: 4 };
+    const facts = { saved: { nvram, tpm }, present: { nvram, tpm }, hasTpmState: true, ...sizes, ...change };
+    expect(firmwareMisfit(facts)).toEqual(misfit && expect.stringContaining(misfit));
   });
 });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Backup, Catalog } from "../../src/backups/catalog.ts";
 import { expiredFolders } from "../../src/backups/retention.ts";
-import { backup, catalogOf, chain, damaged, hourMs, nameOf, timeOf, verified } from "./example-backups.ts";
+import { backup, catalogOf, chain, damaged, db, hourMs, nameOf, timeOf, verified } from "./example-backups.ts";
 
 describe("retention", () => {
   const expired = (backups: readonly Backup[], day: number, keepMonths = 0, more: Partial<Catalog> = {}) =>
@@ -23,6 +23,17 @@ describe("retention", () => {
     const old = [backup(1, undefined, verified), backup(2), backup(3)];
     const rotten = [10, 11, 12].map((day) => backup(day, undefined, damaged));
     expect(expired([...old, ...rotten], 12)).toEqual([2]);
+  });
+
+  test("keeps the last backup of a deleted guest whose series its successor has continued", () => {
+    const later = chain(10, 13).map((each) => ({ ...each, record: { epoch: 4, serial: 1 } }));
+    const guests = [
+      { ...db, uuid: "v" },
+      { ...db, deletedEpoch: 3 },
+    ];
+    const catalog = catalogOf([backup(1), backup(2), ...later]);
+    const folders = expiredFolders(catalog, { keepDays: 3, keepMonths: 0 }, timeOf(13) + hourMs, guests);
+    expect(folders.map(({ name }) => name)).toEqual([nameOf(1)]);
   });
 
   test("keeps the last backup of a deleted guest beside those of its successor", () => {

@@ -10,7 +10,11 @@ const directory = z
 
 export const backupPlanSchema = z.object({
   version: z.literal(1),
+  /** Names this set-up in the marker of the fleet's folder. Release 0.5.0 has stored none. */
+  id: z.uuid().optional(),
   directory,
+  /** The operator accepts that other users than root can read the directory. */
+  mayBeExposed: z.boolean().optional(),
   /** By each host's local time. */
   at: z.string().regex(/^(?:[01]\d|2[0-3]):[0-5]\d$/, "a time such as 02:00 is needed"),
   keepDays: z.int().min(1).max(36_500),

@@ -1,7 +1,7 @@
 /**
  * One fleet's folder in the backup directory. It has `UUID/TIME-JOB/` for each backup of a guest, and `hosts/HOST/` for
- * those of the machines. Only child processes touch it, because it may hang. Only `berth backup setup` creates it, so
- * nothing is written below a mount point that has lost its mount.
+ * those of the machines. Only child processes touch it, because it may hang. Only `berth backup setup` creates it, and
+ * its marker names each set-up that has chosen it, so nothing is written below a mount point that has lost its mount.
  */
 import {
   type Backup,
@@ -29,6 +29,7 @@ const manifestSchema = z.object({
   host: z.string(),
   parent: backupName.optional(),
   record: z.object({ epoch: count, serial: count }).optional(),
+  afterEpoch: count.optional(),
   disks: z
     .array(
       z.object({
@@ -47,8 +48,21 @@ const manifestSchema = z.object({
 
 const checkSchema = z.object({ version: z.literal(1), atMs: count, problem: z.string().optional() });
 
+/** `stamp` is the id of the last set-up, and `earlier` has those before it, newest first. */
+const markerSchema = z.object({ stamp: z.string(), earlier: z.array(z.string()).default([]) });
+
+/**
+ * What shows that a folder is on the fleet's own storage: the id of the set-up in force or, for a set-up without an id,
+ * the backup of another machine than `besides`.
+ */
+export type FolderProof = { readonly setUp: string } | { readonly besides: string };
+
 const marker = "berth-backups.json";
-const absentCode = 90;
+const [absentCode, unprovenCode] = [90, 91];
+/** A host that was away for this many set-ups makes no backup until it has the newest setting. */
+const earlierMax = 32;
+/** No account has this id, whereas `nobody` owns what root writes under NFS `root_squash`. */
+const strangerId = 65_533;
 /** A share can be slow to respond while a copy saturates it. */
 const timeoutMs = 120_000;
 /** A copy ends after seven days, so an older mark of a reader was left by a crash. */
@@ -59,35 +73,61 @@ export class BackupDirectory {
   /** The parsed manifests and checks, by their path, size and time. */
   #parsed = new Map<string, unknown>();
 
-  constructor(path: string) {
+  readonly #proof: () => FolderProof | undefined;
+
+  constructor(path: string, proof: () => FolderProof | undefined = () => undefined) {
     this.path = path;
+    this.#proof = proof;
   }
 
   pathOf({ uuid, name }: Folder, file?: string): string {
     return [this.path, uuid, name, file ?? []].flat().join("/");
   }
 
-  /** Creates the folder in an existing directory. `stamp` tells other hosts that they see the same one. */
+  /** Creates the folder in an existing directory, and adds a set-up to its marker. */
   async prepare(stamp: string): Promise<void> {
-    const script = 'umask 077; [ -d "$1" ] || mkdir "$1"; cat >"$1/$2.new"; sync "$1/$2.new"; mv "$1/$2.new" "$1/$2"';
-    const input = `${JSON.stringify({ version: 1, stamp })}\n`;
-    await runTool(["sh", "-ec", script, "sh", this.path, marker], { input, timeoutMs });
+    await this.#shell('[ -d "$1" ] || { mkdir "$1"; chmod 700 "$1" || true; }', [this.path]);
+    const { stamp: last, earlier = [] } = (await this.#readMarker()) ?? {};
+    await this.#writeMarker([stamp, ...(last === undefined ? [] : [last]), ...earlier]);
   }
 
-  /** Removes the folder if it has no backups. */
-  async removeIfEmpty(): Promise<void> {
-    await this.#run('[ "$(ls -A)" != "$1" ] || { rm "$1"; cd /; rmdir "$OLDPWD"; }', [marker]);
+  /** Takes {@link prepare} back, even if that has failed halfway. */
+  async withdraw(stamp: string): Promise<void> {
+    const { stamp: last, earlier = [] } = (await this.#readMarker()) ?? {};
+    await this.#shell('rm -f "$1.new"', [`${this.path}/${marker}`]);
+    if (last === stamp && earlier.length > 0) return this.#writeMarker(earlier);
+    if (last === stamp) await this.#shell('rm "$1"', [`${this.path}/${marker}`]);
+    await this.#shell('rmdir "$1" || true', [this.path]);
   }
 
-  /** Also proves that this host may write. */
-  async readStamp(): Promise<string | undefined> {
-    const text = await this.#run('rm "$(mktemp probe-XXXXXXXX)"; cat "$1"', [marker]);
-    return z.object({ stamp: z.string() }).safeParse(parsed(text)).data?.stamp;
+  async #readMarker() {
+    const text = await this.#shell('[ ! -e "$1" ] || cat "$1"', [`${this.path}/${marker}`]);
+    return markerSchema.safeParse(parsed(text)).data;
+  }
+
+  async #writeMarker([stamp, ...earlier]: readonly string[]): Promise<void> {
+    const input = `${JSON.stringify({ version: 1, stamp, earlier: earlier.slice(0, earlierMax) })}\n`;
+    const script = 'cd "$1"; cat >"$2.new"; sync "$2.new"; mv "$2.new" "$2"; sync . ..';
+    await this.#shell(script, [this.path, marker], { input });
+  }
+
+  async requireUsable(): Promise<void> {
+    await this.#run(":", []);
+  }
+
+  /** Whether another user can read the marker, which is created like every image. A share may ignore modes either way. */
+  async isExposed(): Promise<boolean> {
+    const script = `stat -c %a . "$1"
+      setpriv --reuid=$2 --regid=$2 --clear-groups cat "$1" >/dev/null 2>&1 || exit 0; echo read`;
+    const [folder = "", file = "", read] = (await this.#run(script, [marker, String(strangerId)])).split("\n");
+    // The group's and the others' right to enter the folder, shifted onto their right to read the file.
+    return read === "read" || ((Number.parseInt(folder, 8) << 2) & Number.parseInt(file, 8) & 0o044) !== 0;
   }
 
   /** @param uuid limits the result to one UUID */
   async catalog(uuid?: string): Promise<Catalog> {
-    const script = `find . -ignore_readdir_race -mindepth 1 -maxdepth 3 ! -path "./$1" ! -path "./$1/*" -prune -o \\
+    // An operator may have moved a guest's folder to a larger disk, and left a link.
+    const script = `find -L . -ignore_readdir_race -mindepth 1 -maxdepth 3 ! -path "./$1" ! -path "./$1/*" -prune -o \\
       \\( -type d -o -name manifest.json -o -name check.json \\) -printf '%P %T@ %s\\n'`;
     const lines = (await this.#readAll(script, [uuid ?? "*-*-*-*-*"])).split("\n");
     const stamps = new Map(lines.map((line) => [line.split(" ")[0] ?? "", line]));
@@ -129,7 +169,11 @@ export class BackupDirectory {
 
   /** Fails if the folder exists, so that no two hosts write to one. */
   async create({ uuid, name }: Folder, signal: AbortSignal): Promise<void> {
-    await this.#run('mkdir -p "$1"; mkdir "$1/$2"', [uuid, name], { signal });
+    const script = `if [ -L "$1" ] && [ -z "$(ls "$1"/*/manifest.json 2>/dev/null)" ]; then
+        echo "the link $1 leads to no backup; mount its target, or remove the link" >&2; exit 1
+      fi
+      mkdir -p "$1"; mkdir "$1/$2"`;
+    await this.#run(script, [uuid, name], { signal });
   }
 
   /** Atomic and durable. @param file its path inside the fleet's folder */
@@ -194,23 +238,35 @@ export class BackupDirectory {
     return parts.join("");
   }
 
-  async #run(script: string, args: readonly string[], options: ToolOptions = {}): Promise<string> {
-    const entered = `umask 077; [ -e "$1/${marker}" ] || exit ${absentCode}; cd "$1"; shift; ${script}`;
+  #run(script: string, args: readonly string[], options: ToolOptions = {}): Promise<string> {
+    const proof = this.#proof();
+    const [test, word] =
+      proof === undefined
+        ? [":", ""]
+        : "setUp" in proof
+          ? [`grep -qF -- "$2" ${marker}`, JSON.stringify(proof.setUp)]
+          : ['ls -d hosts/* 2>/dev/null | grep -qvxF -- "$2"', hostFolder(proof.besides)];
+    const enter = `[ -e "$1/${marker}" ] || exit ${absentCode}; cd "$1"; ${test} || exit ${unprovenCode}; shift 2`;
+    return this.#shell(`${enter}; ${script}`, [this.path, word, ...args], options);
+  }
+
+  async #shell(script: string, args: readonly string[], options: ToolOptions = {}): Promise<string> {
     try {
-      return await runTool(["sh", "-ec", entered, "sh", this.path, ...args], { timeoutMs, ...options });
+      return await runTool(["sh", "-ec", `umask 077; ${script}`, "sh", ...args], { timeoutMs, ...options });
     } catch (error) {
       options.signal?.throwIfAborted();
       if (!(error instanceof ToolError)) throw error;
-      const problem =
-        error.exit === absentCode
-          ? "is missing or unreadable; mount the backup storage"
-          : error.exit === "timeout"
-            ? "does not respond"
-            : `cannot be used: ${error.output.trim().slice(-300) || error.summary}`;
+      const problem = problems[error.exit] ?? `cannot be used: ${error.output.trim().slice(-300) || error.summary}`;
       throw new AgentError("OPERATION_FAILED", `${this.path} ${problem}`);
     }
   }
 }
+
+const problems: Readonly<Partial<Record<ToolError["exit"], string>>> = {
+  [absentCode]: "is missing or unreadable; mount the backup storage",
+  [unprovenCode]: "is not on the storage that was set up; mount that, or repeat `berth backup setup`",
+  timeout: "does not respond",
+};
 
 const ignore = () => {};
 const hostFolder = (host: string) => `hosts/${encodeURIComponent(host).replace(/^\./, "%2E")}`;

@@ -1,8 +1,9 @@
 /** Writes and checks the files of a backup. Its images are ordinary qcow2 files, which qemu-img can restore alone. */
 import type { Backup, Folder, Manifest } from "@berth/records/backups/catalog";
-import { copyTimeoutMs, type ImageFile, transfer } from "../image-files.ts";
+import { changeImage, copy, type ImageFile, newImageCache } from "../image-files.ts";
 import { runTool, ToolError } from "../run-tool.ts";
 import type { Progress } from "../volumes/transfer.ts";
+import { copyTimeoutMs } from "../write-watch.ts";
 import type { BackupDirectory } from "./backup-directory.ts";
 
 const imageName = (target: string) => `${target}.qcow2`;
@@ -29,17 +30,13 @@ export class BackupImages {
    */
   async write(target: string, from: ImageFile, parent: string | undefined, progress: Progress): Promise<string> {
     const [{ path }, { onProgress, signal }] = [this.imageOf(target), progress];
-    const options = { signal, timeoutMs: copyTimeoutMs };
-    await runTool(["sh", "-ec", 'umask 077; : >"$1"', "sh", path], options);
-    if (parent === undefined) {
-      const output = ["-c", "-o", "compression_type=zstd", "-O", "qcow2"];
-      await transfer(["convert", "-p", "-f", from.format, ...output, from.path, path], onProgress, signal);
-    } else {
-      await runTool(["qemu-img", "create", "-f", "qcow2", "-b", from.path, "-F", from.format, path], options);
+    if (parent === undefined) await copy(from, path, onProgress, signal, ["-c", "-o", "compression_type=zstd"]);
+    else {
+      const overlay = ["create", "-f", "qcow2", "-b", from.path, "-F", from.format, path];
+      await changeImage(path, overlay, { signal, creates: true });
       const base = ["-b", backingName(parent, target), "-F", "qcow2"];
-      await transfer(["rebase", "-p", "-t", "writeback", "-f", "qcow2", ...base, path], onProgress, signal);
+      await changeImage(path, ["rebase", "-p", ...newImageCache(path), "-f", "qcow2", ...base, path], progress);
     }
-    await runTool(["sync", path], options);
     return imageName(target);
   }
 

@@ -7,16 +7,15 @@ import { chmod, mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { AgentError } from "@berth/runtime/agent-error";
-import { copyTimeoutMs, type ImageFile } from "../image-files.ts";
+import { type ImageFile, nbdImage, nodeOf } from "../image-files.ts";
 import { runTool } from "../run-tool.ts";
-
-type Source = ImageFile & { readonly options?: readonly string[] };
+import { copyTimeoutMs } from "../write-watch.ts";
 
 const pollMs = 10;
 
 /** @param use gets a signal that also aborts if the server ends */
 export async function serveImage<Result>(
-  image: Source,
+  image: ImageFile,
   signal: AbortSignal,
   use: (served: ImageFile, signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
@@ -35,13 +34,11 @@ export async function serveImage<Result>(
     for (; !existsSync(socket); await delay(pollMs)) serving.throwIfAborted();
     // This fails for the socket of another user, which root can open anyway.
     await chmod(socket, 0o666).catch(() => {});
-    const result = await use({ path: `nbd+unix:///?socket=${socket}`, format: "raw" }, serving).catch(
-      async (error: unknown) => {
-        // The server's own error says more than the broken connection.
-        await delay(10 * pollMs);
-        throw serving.reason ?? error;
-      },
-    );
+    const result = await use(nbdImage(socket), serving).catch(async (error: unknown) => {
+      // The server's own error says more than the broken connection.
+      await delay(10 * pollMs);
+      throw serving.reason ?? error;
+    });
     serving.throwIfAborted();
     return result;
   } finally {
@@ -50,16 +47,14 @@ export async function serveImage<Result>(
   }
 }
 
-function argumentsOf({ path, format, options = [] }: Source): readonly string[] {
-  const isDevice = path.startsWith("/dev/");
-  // Another host, or DRBD, may have written past this host's page cache.
-  const cache = isDevice || options.includes("-T") ? ["--cache=none"] : [];
+function argumentsOf(image: ImageFile): readonly string[] {
+  const { path, format, options = [] } = image;
   const objects = options.flatMap((word, index) => (options[index - 1] === "--object" ? ["--object", word] : []));
-  const described = path.startsWith("/")
-    ? { driver: format, file: { driver: isDevice ? "host_device" : "file", filename: path } }
-    : path.startsWith("json:") && JSON.parse(path.slice(5));
   // Only files and devices have QEMU's locks.
-  if (!["file", "host_device"].includes(described?.file?.driver)) return [...objects, `--format=${format}`, path];
-  const image = { ...described, "force-share": true, file: { ...described.file, locking: "off" } };
-  return [...cache, `json:${JSON.stringify(image)}`];
+  if (!path.startsWith("/")) return [...objects, `--format=${format}`, path];
+  const unlocked = (_key: string, value: unknown) =>
+    typeof value === "object" && value !== null && "filename" in value ? { ...value, locking: "off" } : value;
+  // Another host, or DRBD, may have written past this host's page cache.
+  const cache = path.startsWith("/dev/") ? ["--cache=none"] : [];
+  return [...cache, `json:${JSON.stringify({ ...nodeOf(image), "force-share": true }, unlocked)}`];
 }

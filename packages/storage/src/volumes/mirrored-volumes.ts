@@ -119,16 +119,12 @@ export class MirroredVolumes {
         "REFUSED",
         `this host has no complete and idle replica of ${name} (${state || "it is down"})`,
       );
-    // The logical volume is rounded up to whole extents.
-    const image = {
-      driver: "raw",
-      size: resource.bytes,
-      file: { driver: "host_device", filename: dataPath(resource) },
-    };
-    // DRBD writes past the page cache of its disk.
     return {
-      path: `json:${JSON.stringify(image)}`,
+      path: dataPath(resource),
       format: "raw",
+      // The logical volume is rounded up to whole extents.
+      parts: { size: resource.bytes },
+      // DRBD writes past the page cache of its disk.
       options: ["-T", "none"],
       [Symbol.asyncDispose]: async () => {},
     };

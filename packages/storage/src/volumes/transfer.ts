@@ -12,6 +12,4 @@ export function bytesPerSecondOf({ mibPerSecond }: { readonly mibPerSecond?: num
 }
 
 /** How qemu-img reaches a volume. */
-export interface OpenVolume extends ImageFile, AsyncDisposable {
-  readonly options?: readonly string[];
-}
+export interface OpenVolume extends ImageFile, AsyncDisposable {}

@@ -1,9 +1,10 @@
 import { backupJobName } from "@berth/records/jobs/job";
 import * as z from "zod";
+import { recoveryKeySchema } from "../../backups/recovery-key.ts";
 import type { BackupAccess, FleetAccess } from "../../operations/fleet-access.ts";
 import { refusal } from "../../operations/host-checks.ts";
 import { name } from "../../operations/operation.ts";
-import { commandRow, onGuest, planTask } from "./guest-command.ts";
+import { commandRow, onGuest, pathField, planTask } from "./guest-command.ts";
 import { requireUpgraded } from "./pools.ts";
 import { guestHosts, RemoteGuest } from "./remote-guest.ts";
 
@@ -15,6 +16,12 @@ export async function requireBackups(fleet: FleetAccess): Promise<BackupAccess> 
   if (!up.includes(self)) throw refusal(`${self} is a witness or an observer`, "Run this on a host that runs guests.");
   return fleet.backups;
 }
+
+/** Name other backups than those in the fleet's own directory. */
+export const sourceFields = {
+  from: pathField.optional().describe("Another backup directory than the fleet's."),
+  key: recoveryKeySchema.optional().describe("The contents of the key file. It names the fleet, and is never stored."),
+};
 
 export const backUp = commandRow({
   ...onGuest("back-up", {}),
@@ -32,18 +39,19 @@ export const backUp = commandRow({
 });
 
 export const verifyBackups = commandRow({
-  request: z.strictObject({ kind: z.literal("verify-backups"), guest: name.optional() }),
+  request: z.strictObject({ kind: z.literal("verify-backups"), guest: name.optional(), ...sourceFields }),
   summary: "Compares the backups of a guest, or of all, with their digests. It fails if any is damaged.",
   right: "root",
   text: ({ guest }) => `backup verify${guest === undefined ? "" : ` ${guest}`}`,
   guests: ({ guest = "" }) => [`verification/${guest}`],
   steps: () => ["verify-backups"],
-  async plan({ guest: of }, { fleet }) {
-    (await requireBackups(fleet)).directory();
+  async plan({ guest: of, from, key }, { fleet }) {
+    const { path } = (await requireBackups(fleet)).directory(from, key);
     const { self } = await fleet.snapshot();
     const { plan, step } = await planTask(new RemoteGuest(of ?? "backups", self, fleet), {
       kind: "verify-backups",
       of,
+      ...((from ?? key) !== undefined && { root: path }),
     });
     return { host: self, sentences: plan.sentences, steps: [step] };
   },

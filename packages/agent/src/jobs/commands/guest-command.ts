@@ -1,4 +1,5 @@
 /** The row that declares a guest command. The API accepts the commands, so their field names are fixed. */
+
 import type { HostId } from "@berth/claims";
 import type { StepKind } from "@berth/records/jobs/job";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
@@ -10,6 +11,7 @@ import { name } from "../../operations/operation.ts";
 import type { JobStep } from "../engine/job-schema.ts";
 import type { GuestEdit } from "../policy-edits/guest-edit.ts";
 import type { Effect } from "./hardware-effects.ts";
+import type { PlanSubject } from "./job-plan.ts";
 import type { RemoteGuest } from "./remote-guest.ts";
 
 /** `socket`: access to the socket is enough. `root`: the request needs root's token. `policy`: it also needs a signer. */
@@ -77,7 +79,8 @@ export interface CheckedCommand<Command> {
   readonly sentences: readonly string[];
 }
 
-export interface PlannedCommand {
+/** `backup` and `snapshot` are those that the command would use. A confirmation is bound to them. */
+export interface PlannedCommand extends Partial<Pick<PlanSubject, "backup" | "snapshot">> {
   /** The host that has the guest. */
   readonly host?: HostId | undefined;
   readonly sentences: readonly string[];

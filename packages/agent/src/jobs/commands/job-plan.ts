@@ -5,6 +5,22 @@ import { effectSchema } from "./hardware-effects.ts";
 
 const texts = z.array(z.string()).readonly();
 
+const subjectSchema = z.object({
+  guest: z
+    .object({
+      name: z.string(),
+      uuid: z.string().nullable(),
+      after_epoch: z.int().describe("The last epoch of a deleted guest with the same name and UUID, or 0."),
+      promised: z.boolean(),
+    })
+    .nullable(),
+  disks: texts.describe("The disks that the guest writes to, now or after its next start."),
+  backup: z.string().nullable(),
+  snapshot: z.object({ name: z.string(), created_at: z.string() }).nullable(),
+});
+
+export type PlanSubject = Readonly<z.infer<typeof subjectSchema>>;
+
 /** The response to the dry run of a guest command. Its field names are fixed. */
 export const jobPlanSchema = z.object({
   id: z.string().describe("The id that the job gets if the request repeats it."),
@@ -12,6 +28,8 @@ export const jobPlanSchema = z.object({
   steps: z.array(z.enum(Object.keys(stepTraits) as StepKind[])).readonly(),
   sentences: texts.describe("What the job would do. A warning begins with `warning: `."),
   paths: texts.describe("The files that the job creates or deletes."),
+  subject: subjectSchema.describe("What the job would destroy, replace or change."),
+  confirmation: z.string().describe("As `plan` of a request, this token binds the job to what the dry run has shown."),
   effects: z.array(effectSchema).readonly().describe("The changes that the running guest is to take."),
   checked: z
     .literal(true)

@@ -11,6 +11,7 @@ import { type GuestJob, newJob } from "../engine/job-schema.ts";
 import { editInWorker } from "../policy-edits/edit-worker.ts";
 import type { GuestEdit } from "../policy-edits/guest-edit.ts";
 import { guestCommandSchema, rowOf } from "./command-table.ts";
+import { confirmationOf, confirmationSchema, guestSubject, requireConfirmed } from "./confirmation.ts";
 import type { JobPlan } from "./job-plan.ts";
 
 export const jobRequestSchema = z.strictObject({
@@ -26,6 +27,11 @@ export const jobRequestSchema = z.strictObject({
     .readonly()
     .optional()
     .describe("The paths from the dry run. The job is refused if it would create or delete others."),
+  plan: confirmationSchema
+    .optional()
+    .describe(
+      "The `confirmation` from the dry run. The job is refused if its guest, disks, backup, snapshot or steps have changed since.",
+    ),
   operator: text.optional(),
   policy_token: text
     .optional()
@@ -52,7 +58,13 @@ export interface JobApi {
 
 /** @throws AgentError */
 export async function planJob(
-  { command, id = randomUUID(), paths: confirmed, operator }: JobRequest & { readonly operator: string },
+  {
+    command,
+    id = randomUUID(),
+    paths: confirmed,
+    plan: confirmation,
+    operator,
+  }: JobRequest & { readonly operator: string },
   fleet: FleetAccess,
   readConfig: () => Promise<BerthConfig>,
 ): Promise<{ readonly plan: JobPlan; readonly job: GuestJob }> {
@@ -61,10 +73,20 @@ export async function planJob(
   const preview = async (edit: GuestEdit) =>
     editInWorker({ command: commandText, config: await readConfig(), guest: guests[0], edit }, fleet);
   const checked = (await row.check?.(command, { fleet, id, preview, readConfig })) ?? { command, sentences: [] };
-  const { host, effects = [], steps, ...planned } = await row.plan(checked.command, { fleet, id });
+  const {
+    host,
+    effects = [],
+    steps,
+    backup = null,
+    snapshot = null,
+    ...planned
+  } = await row.plan(checked.command, { fleet, id });
   const undeclared = steps.find(({ kind }) => !row.steps(command).includes(kind));
   if (undeclared !== undefined) throw new TypeError(`the row of ${command.kind} lacks the step ${undeclared.kind}`);
   const paths = steps.flatMap((step) => step.paths ?? []);
+  const subject = { ...(await guestSubject(guests[0], fleet)), backup, snapshot };
+  const shown = { id, subject, work: [commandText, ...steps.map(({ kind }) => kind), ...paths] };
+  if (confirmation !== undefined) requireConfirmed(shown, confirmation);
   const unconfirmed = paths.filter((path) => confirmed?.includes(path) === false);
   if (unconfirmed.length > 0)
     throw refusal(`the command would now also concern ${unconfirmed.join(", ")}, so nothing was done`, "Repeat it.");
@@ -87,6 +109,8 @@ export async function planJob(
       steps: steps.map(({ kind }) => kind),
       sentences: [...checked.sentences, ...planned.sentences],
       paths,
+      subject,
+      confirmation: confirmationOf(shown),
       effects,
       checked: true,
       ...(policy && { policy }),

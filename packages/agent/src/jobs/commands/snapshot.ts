@@ -1,7 +1,7 @@
 import * as z from "zod";
 import { name } from "../../operations/operation.ts";
 import { commandRow, onGuest, planTask } from "./guest-command.ts";
-import { RemoteGuest } from "./remote-guest.ts";
+import { asRefusal, RemoteGuest } from "./remote-guest.ts";
 
 /** QEMU would take a mere number for the ID of a snapshot. */
 export const snapshotName = z
@@ -23,8 +23,11 @@ function snapshotRow<Action extends "create" | "revert" | "delete">(
     async plan(command, { fleet }) {
       const guest = await RemoteGuest.find(command.guest, fleet);
       const { plan, step } = await planTask(guest, { kind, name: command.name });
+      const listing = action === "create" ? undefined : fleet.guestCall(guest.host, "snapshots", { guest: guest.name });
+      const found = (await listing?.catch(asRefusal))?.items.find((each) => each.name === command.name);
       return {
         host: guest.host,
+        snapshot: found ? { name: found.name, created_at: found.created_at } : null,
         sentences: plan.sentences,
         steps: plan.needsStop ? [{ kind: "stop" }, step, { kind: "start" }] : [step],
       };

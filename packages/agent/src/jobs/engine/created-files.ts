@@ -1,7 +1,7 @@
 /** Until a guest has run with a file, only the job that gave it the file shows whether Berth has created it. */
 import type { GuestId } from "@berth/claims";
 import { statedText } from "@berth/planner";
-import type { StepKind } from "@berth/records/jobs/job";
+import { stepTraits } from "@berth/records/jobs/job";
 import type { StartCheck } from "@berth/records/start/start-check";
 import * as z from "zod";
 import type { HostContext } from "../../core/host-context.ts";
@@ -17,14 +17,13 @@ export interface GivenFile {
   readonly inode: string | undefined;
 }
 
-const givingSteps: readonly StepKind[] = ["new-disk", "create-disk", "clone", "move-disk", "use-disk"];
 const intentSchema = z.object({
   files: z.array(z.object({ path: z.string(), seen: z.object({ inode: z.string() }) })),
 });
 
 /** A finished job keeps only the files of its steps, because the rest may contain passwords. */
 export function finishedStep({ kind, paths, intent }: JobStep): JobStep {
-  return givingSteps.includes(kind) ? { kind, paths, intent: intentSchema.safeParse(intent).data } : { kind };
+  return stepTraits[kind].gives ? { kind, paths, intent: intentSchema.safeParse(intent).data } : { kind };
 }
 
 /** Returns the files that these jobs have given to guests, the latest last. */
@@ -32,11 +31,11 @@ export function givenFiles(jobs: readonly GuestJob[]): readonly GivenFile[] {
   const done = jobs.filter(({ phase }) => phase === "done").sort((a, b) => a.createdMs - b.createdMs);
   return done.flatMap(({ id: jobId, guests, steps }) =>
     steps.flatMap(({ kind, paths = [], intent }) =>
-      (givingSteps.includes(kind) ? paths : []).map((path) => ({
+      (stepTraits[kind].gives ? paths : []).map((path) => ({
         jobId,
         guest: (kind === "clone" ? guests[1] : guests[0]) ?? "",
         path,
-        isCreated: kind !== "use-disk",
+        isCreated: stepTraits[kind].gives === "created",
         inode: intentSchema.safeParse(intent).data?.files.find((file) => file.path === path)?.seen.inode,
       })),
     ),

@@ -1,4 +1,5 @@
 /** The single path for guest commands: authorize, validate, audit, and hand the job to the host that has the guest. */
+
 import type { HostId } from "@berth/claims";
 import { isCommitted, isFinished } from "@berth/records/jobs/job";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -19,6 +20,7 @@ import {
   rowOf,
   waitsForOtherJobs,
 } from "../commands/command-table.ts";
+import { idIn } from "../commands/confirmation.ts";
 import type { JobPlan } from "../commands/job-plan.ts";
 import { type JobApi, type JobRequest, planJob } from "../commands/plan-job.ts";
 import { requireDeliverable, whyOutdated } from "../policy-edits/push-checks.ts";
@@ -69,7 +71,7 @@ export class JobRequests implements JobApi {
 
   async submit(request: JobRequest): Promise<JobItem> {
     const { fleet, home, jobRpc, jobStore } = this.#deps;
-    const earlier = jobStore.replica.get(request.id ?? "");
+    const earlier = jobStore.replica.get(request.id ?? idIn(request.plan) ?? "");
     if (earlier !== undefined) {
       if (earlier.command === commandText(request.command)) return this.get(earlier.id);
       throw refusal(
@@ -133,7 +135,7 @@ export class JobRequests implements JobApi {
       const signer = await jobSigning.authorize(request.policy_token, rowOf(request.command).right);
       await this.#refresh(guestsOf(request.command));
       const command = this.#besideWaitingJob(request.command);
-      const id = this.#sameDeletion(request)?.id ?? request.id;
+      const id = this.#sameDeletion(request)?.id ?? request.id ?? idIn(request.plan);
       if (!isDryRun || !waitsForOtherJobs(command)) this.#refuseDuringOthers(guestsOf(command), id);
       const snapshot = await fleet.snapshot();
       // Without a quorum, a job is accepted only where `berth policy edit` would succeed now.

@@ -55,6 +55,7 @@ const calls = {
 const timeoutsMs: Partial<Record<keyof typeof calls, number>> = {
   ...poolTimeoutsMs,
   checkBackups: 150_000,
+  fetchFirmware: 10_000,
   read: 3_000,
   endedRun: 3_000,
   start: 50_000,

@@ -45,6 +45,8 @@ const stepSchema = z.object({
   without: z.array(text).readonly().optional(),
   /** The host that is to ask the running guest again for a change that policy already has. Release 0.4.0 drops it. */
   repeatsOn: text.optional(),
+  /** The stop is refused if the guest has a process, and so only keeps it from starting. */
+  onlyIfOff: z.boolean().optional(),
   /** What the step has noted for its own recovery. */
   intent: z.unknown().optional(),
 });

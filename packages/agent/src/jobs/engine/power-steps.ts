@@ -1,5 +1,5 @@
 /** Keeps a guest off during a revert. The job uses an ordinary stop order, which hosts of earlier releases obey too. */
-import { stoppedOf } from "../../membership/stops.ts";
+import { stoppedOf, stoppedText } from "../../membership/stops.ts";
 import type { FleetAccess } from "../../operations/fleet-access.ts";
 import { refusal } from "../../operations/host-checks.ts";
 import { jobOperatorPrefix, shortId } from "../../status/items/job-items.ts";
@@ -9,13 +9,14 @@ import type { JobTurn, StepHandler } from "./job-turn.ts";
 const shutdownLimitMs = 3_600_000;
 
 export function powerSteps(fleet: FleetAccess): Record<"stop" | "start", StepHandler> {
-  /** A stop by an operator is neither replaced nor lifted. */
+  /** A stop by an operator is neither replaced nor lifted, but returned. */
   const order = async (kind: "stop" | "start", { job, guest }: JobTurn) => {
     // Registers keep only the first 40 characters of the name.
     const mark = jobOperatorPrefix + shortId(job);
     const stopped = stoppedOf(await fleet.snapshot(), guest);
-    if (stopped !== undefined && !stopped.by.startsWith(mark)) return;
+    if (stopped !== undefined && !stopped.by.startsWith(mark)) return stopped;
     await fleet.operate({ command: { kind, guest, operator: `${mark} of ${job.operator}`.slice(0, 256) } });
+    return undefined;
   };
   const lift = (turn: JobTurn) => order("start", turn).catch(asPassing);
   /** An agent that has stalled may order the stop after its successor has undone the step, so it lifts that itself. */
@@ -39,19 +40,23 @@ export function powerSteps(fleet: FleetAccess): Record<"stop" | "start", StepHan
   return {
     stop: {
       async perform(turn) {
+        const copies = turn.step.onlyIfOff ? (await fleet.guests()).filter(({ name }) => name === turn.guest) : [];
+        const active = copies.find(({ state }) => state === "running" || state === "paused");
+        if (active !== undefined)
+          throw refusal(`${turn.guest} is ${active.state} on ${active.host}, so nothing was done`);
         await turn.begin();
         await stop(turn);
         await turn.until(shutdownLimitMs, () => whyNotOff(turn.guest));
         turn.log(`${turn.guest} is off.`);
       },
       recover: (turn) => lift(turn).then(() => "undone"),
-      undo: lift,
+      undo: async (turn) => void (await lift(turn)),
     },
     start: {
       async perform(turn) {
         await turn.begin();
-        await lift(turn);
-        turn.log(`${turn.guest} is no longer stopped.`);
+        const stopped = await lift(turn);
+        turn.log(`${turn.guest} ${stopped ? `stays ${stoppedText(stopped)}` : "is no longer stopped"}.`);
       },
     },
   };

@@ -1,10 +1,12 @@
 /** The changes that a job can make to a guest's promise. They are data, so that another host can apply them later. */
+
 import { deviceKey, disksByTarget, driveDevice, withImageOf, withMedium } from "@berth/domain-xml";
 import { type GuestPromise, isManagedType } from "@berth/model";
 import { isBuildTag, NotEditable, type PromiseEditor } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import * as z from "zod";
+import { promiseDetailsSchema } from "../../backups/saved-guest.ts";
 import { importedPolicy } from "../../converge/imported-policy.ts";
 import { newGuestPolicy } from "../../converge/new-guest-policy.ts";
 import { newGuestSchema } from "../../converge/new-guest-schema.ts";
@@ -29,6 +31,8 @@ export const guestEditSchema = z.discriminatedUnion("kind", [
   z.object({
     kind: z.literal("move-disks"),
     disks: z.array(z.object({ key: text, xml: text })),
+    /** The targets that the guest no longer has. */
+    dropped: z.array(text).optional(),
     isOptional: z.boolean().optional(),
   }),
   /** Promises a restored guest as down. `isNew`: no host has run a guest of its UUID. */
@@ -39,6 +43,7 @@ export const guestEditSchema = z.discriminatedUnion("kind", [
     /** The bundle that has promised the guest on those hosts. */
     bundle: text.optional(),
     meta: z.array(text).readonly(),
+    details: promiseDetailsSchema.optional(),
     isNew: z.boolean(),
   }),
   z.object({ kind: z.literal("bring-up") }),
@@ -89,14 +94,20 @@ export async function applyEdit(
     refusePromised(guest, draft.guests);
     const tags = edit.meta.filter((tag) => !isBuildTag(tag) && !(isNew && tag.trim().startsWith(creationTagName)));
     const meta = isNew ? [...tags, created(guest)] : tags;
-    const existing = [{ name: guest, type: "kvm", state: "down", meta, xml } as const];
+    // A handle and the outcome's classes stand for one promise, so a copy has neither.
+    const { handle, classes, ...details } = edit.details ?? {};
+    const holder = handle === undefined ? undefined : draft.promises.find((each) => each.handle === handle);
+    const own = isNew ? {} : { classes, handle: holder === undefined ? handle : undefined };
+    const existing = [{ name: guest, type: "kvm", state: "down", meta, xml, ...details, ...own } as const];
     const local = edit.bundle && draft.localHostClass({ hostClass: environmentHost, bundle: edit.bundle });
     if (local)
       throw refusal(
         `the class ${local} exists only in the bundle ${edit.bundle}, so no host would match ${guest}`,
         "Choose its hosts with --host.",
       );
-    return draft.append([guest], (appending) => importedPolicy({ existing, environmentHost }, appending));
+    const edited = await draft.append([guest], (appending) => importedPolicy({ existing, environmentHost }, appending));
+    const warning = `${guest} does not get its handle ${handle}, because ${holder?.name} has that now.`;
+    return holder === undefined || isNew ? edited : { ...edited, warning };
   }
   if (edit.kind === "move-disks" && edit.isOptional)
     return applyEdit(guest, { ...edit, isOptional: false }, draft, config).catch((error: unknown) => {
@@ -123,9 +134,11 @@ function statedDiskMib({ diskMib }: GuestEdit & { kind: "resize" }, { resources 
 }
 
 /** The guest stays on its moved disks whatever policy states, so a definition in a separate file may stay as it is. */
-function statedMoves({ disks }: GuestEdit & { kind: "move-disks" }, promise: GuestPromise) {
+function statedMoves({ disks, dropped = [] }: GuestEdit & { kind: "move-disks" }, promise: GuestPromise) {
   const stated = disksByTarget(statedDevices(promise));
-  return promise.resources.spec?.path === undefined ? disks.filter(({ key }) => stated.has(key)) : [];
+  return promise.resources.spec?.path === undefined
+    ? [...disks.map(({ key }) => key), ...dropped].filter((key) => stated.has(key))
+    : [];
 }
 
 function editPromise(
@@ -146,7 +159,8 @@ function editPromise(
       break;
     case "move-disks":
       editDevices(editor, promise, (devices) =>
-        devices.map((device) => {
+        devices.flatMap((device) => {
+          if (edit.dropped?.includes(deviceKey(device))) return [];
           const moved = edit.disks.find(({ key }) => key === deviceKey(device));
           return moved === undefined ? device : withImageOf(device, parsed(moved.xml, promise));
         }),

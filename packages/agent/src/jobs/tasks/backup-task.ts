@@ -2,6 +2,7 @@
  * Backs a guest up. The task changes nothing of the guest, and yields to whatever else concerns it; its job then waits,
  * and begins again on the host that has the guest by then. A folder counts only once it has its manifest.
  */
+
 import { setTimeout as delay } from "node:timers/promises";
 import type { GuestId } from "@berth/claims";
 import {
@@ -16,6 +17,7 @@ import {
   isWritableDisk,
   newElement,
   readDisk,
+  unsavedFirmware,
   withChild,
   writeXml,
   writtenDisks,
@@ -29,15 +31,13 @@ import { fingerprintOf } from "@berth/records/disks";
 import { StepDelayed } from "@berth/records/jobs/job-turn";
 import { isSameValue } from "@berth/records/same-value";
 import { uuidIn } from "@berth/records/written-disks";
-import { reasonOf } from "@berth/runtime/agent-error";
 import { type imageFiles, ToolError, withToolSupervisor } from "@berth/storage";
 import { BackupImages } from "@berth/storage/backups";
-import { tpmContext } from "../../backups/backup-store.ts";
 import { readFirmwareFiles } from "../../backups/firmware-files.ts";
 import { type KnownGuest, whyNotInPlain, whyUnsupported } from "../../backups/guest-identity.ts";
-import { seal } from "../../backups/recovery-key.ts";
+import { seal, tpmContext } from "../../backups/recovery-key.ts";
 import { watchReleasedScript } from "../../backups/released-script.ts";
-import { digestOf, type SavedGuest, savedFiles } from "../../backups/saved-guest.ts";
+import { digestOf, type SavedGuest, savedFiles, savedPromiseSchema } from "../../backups/saved-guest.ts";
 import { promiseOf } from "../../core/tasks.ts";
 import { nextDefinition } from "../../guests/definitions/next-definition.ts";
 import { lastEpoch } from "./delete-disks.ts";
@@ -57,6 +57,7 @@ import {
   type TaskDependencies,
   type TaskDisk,
 } from "./task-context.ts";
+import { checkBackup } from "./verify-backups.ts";
 import { volumeOf } from "./volume-guest.ts";
 
 type Subject = Pick<DiskGuest, "deps" | "guest" | "jobId">;
@@ -66,6 +67,7 @@ const watchMs = 100;
 export async function backUp(subject: Subject): Promise<PlannedTask> {
   const { deps, guest } = subject;
   requireSupported(deps, guest);
+  await deps.backups.directory().requireUsable();
   const sentences: string[] = [];
   const foreign = deps.exports.yields(guest) ? undefined : (await deps.hypervisors.of(guest)).histories?.jobs(guest);
   return {
@@ -123,8 +125,7 @@ async function run(subject: Subject, control: TaskControl): Promise<readonly str
       .yielding(guest, (yielded) => {
         queueMicrotask(() => void watch(subject, promise, watching.signal));
         const signal = AbortSignal.any([control.signal, yielded]);
-        const parentFor = (targets: readonly string[]) => backups.parentFor(identity, targets, folder);
-        return capture({ ...control, ...subject, signal, promise, folder, parentFor });
+        return capture({ ...control, ...subject, signal, promise, identity, folder, backups });
       })
       .finally(() => watching.abort());
     const images = new BackupImages(directory, folder);
@@ -149,6 +150,7 @@ async function run(subject: Subject, control: TaskControl): Promise<readonly str
       host: deps.home.self,
       parent: copied.parent?.name,
       record: record && { epoch: record.epoch, serial: record.serial },
+      afterEpoch: identity.deletedEpoch ?? 0,
       disks,
       files,
       leftOut: copied.leftOut,
@@ -168,7 +170,8 @@ async function run(subject: Subject, control: TaskControl): Promise<readonly str
 interface Capture extends Subject, TaskControl {
   readonly promise: GuestPromise;
   readonly folder: Folder;
-  parentFor(targets: readonly string[]): Backup | undefined;
+  readonly identity: KnownGuest;
+  readonly backups: GuestBackups;
 }
 
 async function capture(job: Capture) {
@@ -202,10 +205,9 @@ async function capture(job: Capture) {
         await readState();
         return copy((disk, signal, use) => withStoppedDisk(deps, disk, signal, use), job.signal);
       });
-  const { hostClass, bundle, state, meta } = promise;
   const saved: SavedGuest = {
     version: 1,
-    promise: { type: "kvm", hostClass, bundle, state, meta },
+    promise: savedPromiseSchema.parse(promise),
     isStopped: deps.ownership.guest(guest)?.stoppedBy !== undefined,
     pools: Object.fromEntries(disks.flatMap((disk) => poolNameOf(deps, disk))),
     firmware,
@@ -249,11 +251,17 @@ async function copyDisks(job: Capture, disks: readonly TaskDisk[], read: DiskRea
     });
     return { files, parent };
   };
-  const parent = job.parentFor(disks.map(({ target }) => target));
-  return copyAll(parent).catch((error: unknown) => {
+  const targets = disks.map(({ target }) => target);
+  const parent = job.backups.parentFor(job.identity, targets, job.folder);
+  return copyAll(parent).catch(async (error: unknown) => {
     if (parent === undefined || job.signal.aborted || !(error instanceof ToolError)) throw error;
-    job.warn(`a new chain begins, because the comparison with ${parent.name} has failed: ${reasonOf(error)}`);
-    return copyAll(undefined);
+    for (const base of job.backups.chainOf(parent)) {
+      const damage = await checkBackup(directory, base, { signal: job.signal, onProgress: () => {} }, true);
+      if (damage === undefined) continue;
+      job.warn(`a new chain begins, because the backup ${base.name} is damaged: ${damage}`);
+      return copyAll(undefined);
+    }
+    throw error;
   });
 }
 
@@ -313,6 +321,7 @@ function leftOutOf({ deps, guest }: Subject, next: XmlElement, saved: readonly s
     }),
     ...writtenShares(next).map(({ source }) => `the shared directory ${source.place}`),
     ...(devicesIn(next).some(({ name }) => name === "hostdev") ? ["the data on its host devices"] : []),
+    ...unsavedFirmware(next),
     ...(hasSnapshots ? ["its snapshots"] : []),
   ];
   return parts.map((part) => `The backup does not include ${part}.`);

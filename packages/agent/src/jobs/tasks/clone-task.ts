@@ -14,7 +14,7 @@ import { formatBytes } from "@berth/model";
 import { imageFiles, runTool } from "@berth/storage";
 import type { ExportedDisks } from "../../backups/disk-exports.ts";
 import { isSharedPath } from "../../policy/shared-path.ts";
-import { withExport } from "./disk-export.ts";
+import { estimateCopy, stoppedImageOf, withExport } from "./disk-export.ts";
 import { imageDirectory } from "./disk-tasks.ts";
 import { requireSpace, withinReserve } from "./free-space.ts";
 import { planCreation } from "./job-files.ts";
@@ -127,22 +127,16 @@ async function planVolumes(
   return volumes;
 }
 
-async function planCopies(
-  { deps, guest, running }: DiskGuest,
-  disks: readonly TaskDisk[],
-  name: string,
-): Promise<readonly Copy[]> {
+async function planCopies(subject: DiskGuest, disks: readonly TaskDisk[], name: string): Promise<readonly Copy[]> {
+  const { deps, guest, running } = subject;
   const copies: Copy[] = [];
   for (const disk of disks) {
-    const { target, file, format } = disk;
+    const { target, file } = disk;
     if (file === undefined && running === undefined)
       throw refusal(`${target} is not a file, so it can be copied only while ${guest} runs`);
     const directory = file === undefined ? deps.config.volumeDir : dirname(file);
     const to = await freePath(deps, `${directory}/${name}${copies.length === 0 ? "" : `-${target}`}`);
-    const bytes =
-      file === undefined
-        ? await running?.capacityBytes(target)
-        : await estimate({ path: file, format }, running !== undefined);
+    const bytes = (await estimate(subject, disk)) ?? (await running?.capacityBytes(target));
     copies.push({ ...disk, to, bytes: bytes ?? 0 });
   }
   for (const [directory, there] of Map.groupBy(copies, ({ to }) => dirname(to)))
@@ -154,16 +148,18 @@ async function planCopies(
 }
 
 /** Only the copy of a stopped guest skips the zeros of a raw image whose file system does not report its holes. */
-async function estimate(image: imageFiles.ImageFile, isActive: boolean): Promise<number> {
-  const bytes = await imageFiles.copyBytes(image);
-  return isActive || image.format !== "raw" ? bytes : Math.min(bytes, (await imageFiles.sizes(image)).usedBytes);
+async function estimate(subject: DiskGuest, disk: TaskDisk): Promise<number | undefined> {
+  const bytes = await estimateCopy(subject, disk);
+  if (bytes === undefined || subject.running !== undefined || disk.format !== "raw") return bytes;
+  return Math.min(bytes, (await imageFiles.sizes(stoppedImageOf(subject.deps, disk))).usedBytes);
 }
 
 function copyDisks(subject: DiskGuest, copies: readonly Copy[], control: TaskControl): Promise<void> {
   const copyAll = async (exported: ExportedDisks | undefined, signal: AbortSignal) => {
-    for (const [index, { target, file = "", format, to }] of copies.entries()) {
+    for (const [index, copy] of copies.entries()) {
       const onProgress = (fraction: number) => control.onProgress((index + fraction) / copies.length);
-      await imageFiles.copy(exported?.get(target) ?? { path: file, format }, to, onProgress, signal);
+      const from = exported?.get(copy.target) ?? stoppedImageOf(subject.deps, copy);
+      await imageFiles.copy(from, copy.to, onProgress, signal);
     }
   };
   const targets = copies.map(({ target }) => target);

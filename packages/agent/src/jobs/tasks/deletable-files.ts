@@ -7,7 +7,7 @@ import { detachedDisks } from "@berth/records/detached-disks";
 import { type DiskFingerprint, isSameDisk, sourceAt } from "@berth/records/disks";
 import type { StateRecord } from "@berth/records/state-record";
 import { disksOf } from "@berth/records/written-disks";
-import { backingChain, type DiskSource, diskHost, type InspectedDisk } from "@berth/storage";
+import { backingChain, type DiskSource, diskHost, filesOfBackups, type InspectedDisk } from "@berth/storage";
 import { definedXml } from "../../guests/definitions/next-definition.ts";
 import { promisedDisks } from "../../storage/records/promised-disks.ts";
 import { givenFiles } from "../engine/created-files.ts";
@@ -43,6 +43,11 @@ export async function deletableFiles(deps: TaskDependencies, guest: GuestId, con
   );
   const paths = new Set<string>();
   const detached = detachedImages(deps, guest);
+  const ofBackups = await filesOfBackups(
+    found.flatMap(({ path }) => path ?? []),
+    diskHost(),
+  );
+  for (const path of ofBackups) kept.set(path, "it belongs to a backup");
   const isCreated = creationCheck(deps, guest);
   const proven = new Set<string | undefined>();
   for (const [index, here] of found.entries())

@@ -4,6 +4,7 @@ import { type Deletion, deleteFiles, hasRunAgain } from "@berth/records/jobs/sto
 import { z } from "zod";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
 import { deletableFiles } from "./deletable-files.ts";
+import { formerImages } from "./former-images.ts";
 import { fleetImageUsers } from "./image-users.ts";
 import { describeFiles, filePorts, filesIntent, hasLocalFile, readIntent, requireWritable } from "./job-files.ts";
 import { recordDeletion } from "./kept-disks.ts";
@@ -32,6 +33,8 @@ export async function deleteDisks(
   if (confirmed === undefined) await requireWritable(paths);
   const presence = await presenceOf(deps, guest, paths.length > 0 ? guestHosts(deps) : []);
   const files = await describeFiles(deps, paths);
+  for (const place of confirmed === undefined ? await formerImages(deps, guest) : [])
+    if (!paths.includes(place) && !kept.has(place)) kept.set(place, `${guest} no longer uses it`);
   const keptText = (path: string) => `${path} is kept, because ${kept.get(path)}`;
   return {
     sentences: [

@@ -66,7 +66,7 @@ export async function useDisk({ deps, guest, next }: DiskGuest, { path }: TaskOf
   const isBase = deps.records.get(guest)?.disks.some(({ backing }) => backing.includes(path));
   const user = isBase ? guest : (await fleetImageUsers(deps, guest, [path])).get(path);
   if (user !== undefined) throw refusal(`${user} uses ${path}, and writes to it would corrupt its data`);
-  if (path.endsWith(".qcow2")) await imageFiles.sizes({ path, format: "qcow2" });
+  if (path.endsWith(".qcow2")) await imageFiles.backingFiles(path);
   const formerTargets = leftDisks(next).flatMap(({ target, source }) => (source === path ? target : []));
   return { sentences: [], paths: [path], formerTargets, run: async () => {} };
 }

@@ -33,5 +33,12 @@ export async function withinReserve(
     }
   };
   for (const directory of directories) poll(directory).catch((error: unknown) => watch.abort(error));
-  await work(AbortSignal.any([signal, watch.signal])).finally(() => watch.abort());
+  try {
+    await work(AbortSignal.any([signal, watch.signal]));
+  } catch (error) {
+    // The lack of space says more than the failure of the tool that it has ended.
+    throw watch.signal.aborted ? watch.signal.reason : error;
+  } finally {
+    watch.abort();
+  }
 }

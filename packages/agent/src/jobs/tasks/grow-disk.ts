@@ -2,9 +2,10 @@ import { isEncrypted } from "@berth/domain-xml";
 import { formatBytes, guestWord } from "@berth/model";
 import { requireStorage } from "@berth/records/jobs/storage/job-files";
 import { reasonOf } from "@berth/runtime/agent-error";
-import { imageFiles, toolsWith } from "@berth/storage";
+import { imageFiles, layoutParts, toolsWith } from "@berth/storage";
 import { z } from "zod";
 import { promiseOf } from "../../core/tasks.ts";
+import { stoppedImageOf } from "./disk-export.ts";
 import { describeFiles, filePorts, filesIntent, readIntent } from "./job-files.ts";
 import {
   type DiskGuest,
@@ -26,12 +27,17 @@ export async function growDisk(subject: DiskGuest, { target, bytes }: TaskOf<"gr
   const disk = disks.find((each) => each.target === target);
   if (disk === undefined) throw refusal(`${guest} has no writable disk ${target}`);
   const { file, element } = disk;
+  if (layoutParts(element).includes("slices"))
+    throw refusal(`${target} is only a part of its file or device, so it cannot grow; change its <slices> instead`);
   const volume = disk.format === "raw" && !isEncrypted(element) ? volumeOf(deps, disk) : undefined;
   if (volume !== undefined && (running === undefined || !deps.pools.volumes(volume.pool).capabilities.isGrownByQemu))
     return growVolume(subject, volume, bytes);
-  const image = { path: file ?? "", format: isEncrypted(element) && disk.format === "raw" ? "luks" : disk.format };
   if (running === undefined && file === undefined)
     throw refusal(`${target} is not a file, so it can grow only while ${guest} runs`);
+  const image =
+    running === undefined && !isEncrypted(element)
+      ? stoppedImageOf(deps, disk)
+      : { path: file ?? "", format: isEncrypted(element) && disk.format === "raw" ? "luks" : disk.format };
   const now = running ? await running.capacityBytes(target) : (await imageFiles.sizes(image)).bytes;
   if (bytes < now)
     throw refusal(

@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import type { GuestId } from "@berth/claims";
 import { type CreationPorts, createFiles, draftPath } from "@berth/records/jobs/storage/file-creation";
 import { describeFile, type FilePorts, type JobFile } from "@berth/records/jobs/storage/job-files";
-import { endToolsOn, type InspectedDisk, imageFiles } from "@berth/storage";
+import { diskHost, endToolsOn, filesOfBackups, type InspectedDisk, imageFiles } from "@berth/storage";
 import { withMark } from "@berth/storage/volumes";
 import { z } from "zod";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
@@ -97,6 +97,8 @@ export async function planCreation(
   { paths, isBackup = false, write }: Creation,
 ): Promise<Omit<PlannedTask, "sentences">> {
   await requireWritable(paths);
+  const [inBackup] = await filesOfBackups(paths, diskHost());
+  if (inBackup !== undefined) throw refusal(`${inBackup} would be in the folder of a backup; use --pool`);
   const files = await describeFiles(deps, paths);
   const taken = files.find(({ seen }) => seen !== undefined);
   if (taken !== undefined) throw refusal(`${taken.path} already exists; choose another name, or move that file away`);

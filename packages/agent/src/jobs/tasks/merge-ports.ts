@@ -1,17 +1,27 @@
 /** Connects the deletion of an external snapshot in `@berth/records` to libvirt and to this host's storage. */
 import { basename, dirname } from "node:path";
+import { backingChain, describeSource, disksByTarget, type XmlElement } from "@berth/domain-xml";
 import type { GuestImages } from "@berth/drivers/libvirt/guest-images";
 import { guestWord } from "@berth/model";
 import type { MergeIntent, MergePorts } from "@berth/records/jobs/storage/snapshot-merge";
 import type { JobOverlay } from "@berth/records/jobs/storage/snapshot-ports";
 import { disksOf } from "@berth/records/written-disks";
-import { endToolsOn, imageFiles, snapshotFiles } from "@berth/storage";
+import {
+  endToolsOn,
+  imageFiles,
+  isMergedInto,
+  snapshotFiles,
+  statedImage,
+  WriteFailure,
+  type WriteWatch,
+  watchWrites,
+} from "@berth/storage";
 import { taskOf } from "../../core/tasks.ts";
 import { jobDirectory, type SnapshotGuest } from "./snapshot-guest.ts";
-import { findSnapshot, sealOf } from "./snapshot-integrity.ts";
+import { findSnapshot, pathOf, sealOf } from "./snapshot-integrity.ts";
 import type { MergeDetails } from "./snapshot-intents.ts";
 import { forget } from "./snapshot-ports.ts";
-import { inspect, refusal } from "./task-context.ts";
+import { inspect, refusal, type TaskDependencies } from "./task-context.ts";
 
 export function deniedCommit(guest: string, base: string): Error {
   return refusal(
@@ -19,12 +29,24 @@ export function deniedCommit(guest: string, base: string): Error {
   );
 }
 
+/** Describes an overlay's base as the guest's definition states it. The headers count only below what it states. */
+export function baseImage(
+  deps: TaskDependencies,
+  disk: XmlElement | undefined,
+  { base, baseFormat }: Pick<JobOverlay, "base" | "baseFormat">,
+): imageFiles.ImageFile {
+  const stated = disk && backingChain(disk).find((image) => pathOf(deps, describeSource(image)) === base);
+  return stated ? statedImage(stated, deps.policy.resolveVolume) : { path: base, format: baseFormat };
+}
+
 export function mergePorts(subject: SnapshotGuest, name: string, stored: MergeIntent & MergeDetails): MergePorts {
   const { job } = subject;
   const { deps, guest } = job;
   const { overlays, notes, children } = stored;
   const asideOf = ({ path }: JobOverlay) => `${jobDirectory(path, job.jobId)}/${basename(path)}.merging`;
-  const baseOf = ({ base, baseFormat }: JobOverlay) => ({ path: base, format: baseFormat });
+  const baseOf = async (overlay: JobOverlay, images: GuestImages) =>
+    baseImage(deps, disksByTarget(await images.definition()).get(overlay.target), overlay);
+  const watches = new Map<string, WriteWatch>();
   const progressOf = (overlay: JobOverlay) => (fraction: number) =>
     job.onProgress((overlays.indexOf(overlay) + fraction) / overlays.length);
   const committing = (commit: (images: GuestImages) => Promise<void>) =>
@@ -55,8 +77,26 @@ export function mergePorts(subject: SnapshotGuest, name: string, stored: MergeIn
     beginCommit: (overlay, isTop) =>
       committing(async (images) => {
         if (await images.overlays.isCommitDenied(overlay)) throw deniedCommit(guest, overlay.base);
+        // Under `root_squash` the agent may not read the base. QEMU's own check of a top image then remains.
+        const watch = await watchWrites(overlay.base, { signal: job.signal }).catch(() => undefined);
+        if (watch !== undefined) watches.set(overlay.base, subject.resources.use(watch));
         await images.overlays.beginCommit(overlay, isTop);
       }),
+    flushBase: ({ base }) =>
+      taskOf(async () => {
+        try {
+          await watches.get(base)?.flush();
+          return true;
+        } catch (error) {
+          if (error instanceof WriteFailure) return false;
+          throw error;
+        }
+      }),
+    isInBase: (overlay) =>
+      subject.withImages(async (images) => isMergedInto(await baseOf(overlay, images), overlay.path, job.signal)),
+    abortCommit: ({ target }) => subject.withImages((images) => images.mirrors.end(target)),
+    defineWith: (overlay) => subject.withImages((images) => images.overlays.defineWith(overlay)),
+    endProcess: () => subject.withImages((images) => images.destroy()),
     awaitCommit: (overlay) =>
       subject.withImages((images) => images.overlays.awaitCommit(overlay, progressOf(overlay), job.signal)),
     setAside: (overlay) =>
@@ -78,11 +118,11 @@ export function mergePorts(subject: SnapshotGuest, name: string, stored: MergeIn
       committing(async (images) => {
         // qemu-img does not merge the bitmaps of incremental backups.
         await images.forgetCheckpoints();
-        await imageFiles.commit(asideOf(overlay), baseOf(overlay), progressOf(overlay), job.signal);
+        await imageFiles.commit(asideOf(overlay), await baseOf(overlay, images), progressOf(overlay), job.signal);
       }),
     removeAside: (overlay, above) =>
       taskOf(async () => {
-        if (above !== undefined) await imageFiles.rebase(above, baseOf(overlay));
+        if (above !== undefined) await imageFiles.rebase(above, { path: overlay.base, format: overlay.baseFormat });
         await snapshotFiles.removeWithDirectory(asideOf(overlay));
       }),
     defineWithout: (overlay) => subject.withImages((images) => images.overlays.defineWithout(overlay)),

@@ -12,7 +12,7 @@ import { growDisk } from "./grow-disk.ts";
 import { nativeImagesOf, planNativeSnapshot } from "./native-snapshots.ts";
 import { repairReplicas, verifyReplicas } from "./replica-tasks.ts";
 import { restore } from "./restore-task.ts";
-import { createSnapshot, deleteSnapshot, revertSnapshot } from "./snapshot-tasks.ts";
+import { createSnapshot, deleteSnapshot, requireWholeImages, revertSnapshot } from "./snapshot-tasks.ts";
 import {
   isAtHome,
   openIfActive,
@@ -67,7 +67,7 @@ export async function withPlannedTask<Result>(
   if (task.kind === "back-up") return use(await backUp({ deps, guest: task.of, jobId }));
   if (task.kind === "verify-backups") return use(await verifyBackups(deps, task));
   if (task.kind === "restore") return use(await restore({ deps, guest, jobId }, task));
-  if (task.kind === "use-restored") return use(useRestored({ deps, guest, jobId }, task));
+  if (task.kind === "use-restored") return use(await useRestored({ deps, guest, jobId }, task));
   requireImages(deps, guest);
   await redefine(deps, guest);
   await using running = await openIfActive(deps, guest);
@@ -77,6 +77,7 @@ export async function withPlannedTask<Result>(
     const later = running === undefined ? await dropDetachedDisks(deps, guest) : [];
     await using images = await openImages(deps, guest);
     const subject = await readTaskGuest(deps, guest, images, jobId);
+    requireWholeImages(subject);
     const native = nativeImagesOf(subject);
     const planned = await (native
       ? planNativeSnapshot(subject, native, task)

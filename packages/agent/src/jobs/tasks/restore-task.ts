@@ -1,4 +1,5 @@
 /** The first part of a restore: it verifies a backup, and fills new disks from it. No guest is touched. */
+
 import { dirname } from "node:path";
 import {
   diskDevice,
@@ -11,21 +12,27 @@ import {
   type XmlElement,
 } from "@berth/domain-xml";
 import { formatBytes } from "@berth/model";
-import { type BackedUpDisk, GuestBackups } from "@berth/records/backups/catalog";
+import type { BackedUpDisk } from "@berth/records/backups/catalog";
 import { hasNewerFirmware } from "@berth/records/backups/restore-rules";
 import { uuidIn } from "@berth/records/written-disks";
 import type { Pool } from "@berth/runtime/config/pool";
 import { imageFiles } from "@berth/storage";
-import { BackupDirectory, BackupImages, serveImage } from "@berth/storage/backups";
-import type { BackupSource } from "../../backups/backup-store.ts";
-import { unseal } from "../../backups/recovery-key.ts";
-import { firmwareFilesSchema, readSavedGuest, type SavedGuest } from "../../backups/saved-guest.ts";
+import { BackupImages, serveImage } from "@berth/storage/backups";
+import { openBackup, type SavedGuest } from "../../backups/saved-guest.ts";
 import { isSharedPath } from "../../policy/shared-path.ts";
-import { findLoss } from "./disk-survival.ts";
+import { findLoss, lostUnsavedDisks } from "./disk-survival.ts";
 import { requireSpace, withinReserve } from "./free-space.ts";
 import { planCreation } from "./job-files.ts";
 import { restoredDefinition } from "./restored-definition.ts";
-import { type DiskGuest, type PlannedTask, refusal, type TaskControl, type TaskOf } from "./task-context.ts";
+import { firmwareUsers, requireFittingFirmware, requireNoOriginal, requireOwnFirmware } from "./restored-firmware.ts";
+import {
+  type DiskGuest,
+  type PlannedTask,
+  reachableHosts,
+  refusal,
+  type TaskControl,
+  type TaskOf,
+} from "./task-context.ts";
 import { checkBackup } from "./verify-backups.ts";
 import { copyInto, createAndFill, hostsSentence, type NewVolume, requireRoom, seal } from "./volume-creation.ts";
 import { diskOf, placeOf, volumeOf } from "./volume-guest.ts";
@@ -39,27 +46,6 @@ interface Destination extends BackedUpDisk {
   readonly usedBytes: number;
   /** The disk that it takes the place of. */
   readonly element: XmlElement | undefined;
-}
-
-export async function openBackup({ root, uuid, name }: BackupSource) {
-  const directory = new BackupDirectory(root);
-  const backups = new GuestBackups((await directory.catalog(uuid)).backups);
-  const backup = backups.all.find((each) => each.name === name);
-  if (backup === undefined) throw refusal(`${directory.pathOf({ uuid, name })} has no readable manifest`);
-  const problem = backups.problemOf(backup);
-  if (problem !== undefined) throw refusal(`the backup ${name} is damaged: ${problem}`);
-  return { directory, backup, chain: backups.chainOf(backup), saved: await readSavedGuest(directory, backup) };
-}
-
-/** Returns the files of each firmware location. The job's origin has the key for TPM state. */
-export function openFirmware({ deps, jobId }: Subject, { firmware }: SavedGuest) {
-  return Promise.all(
-    firmware.map(async (saved) => {
-      if (saved?.kind !== "tpm") return saved;
-      const text = unseal(saved.sealed, await deps.backups.tpmKey(jobId, saved.sealed.ephemeral));
-      return { kind: saved.kind, files: firmwareFilesSchema.parse(JSON.parse(text)) };
-    }),
-  );
 }
 
 export async function restore(subject: Subject, task: TaskOf<"restore">): Promise<PlannedTask> {
@@ -79,7 +65,12 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
   const keepsFirmware = ifLost && hasNewerFirmware(record, backup);
   const destinations = restores === "everything" ? await destinationsOf(subject, task, opened, present) : [];
   const { images, ...creation } = await planDisks(subject, task, opened, destinations);
+  const isReplacing = present !== undefined && restores === "everything";
+  const lost = isReplacing ? await lostUnsavedDisks(deps, guest, backup, present) : [];
+  const taken = mode === "add" ? [...(await firmwareUsers(subject, saved.definition, mode))] : [];
   const { definition, left, sentences } = restoredDefinition({
+    lost,
+    taken,
     guest,
     mode,
     id,
@@ -89,6 +80,11 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
     present,
     saved: saved.definition,
   });
+  if (restores !== "nothing") {
+    await requireOwnFirmware(subject, definition, mode);
+    if (mode === "foreign") await requireNoOriginal(subject, definition);
+    if (present !== undefined && !keepsFirmware) await requireFittingFirmware(guest, saved, present);
+  }
   const created = [...(creation.paths ?? []), ...(creation.places ?? [])];
   const isEncrypted = destinations.some(({ element }) => element !== undefined && hasEncryptedImage(element));
   return {
@@ -100,13 +96,14 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
       ...(restores === "everything" ? backup.leftOut : [`The disks of ${guest} have survived, and stay as they are.`]),
       ...(keepsFirmware && saved.firmware.length > 0 ? [`${guest} keeps its recorded firmware state.`] : []),
     ],
-    ...(restores !== "nothing" && { restored: { xml: writeXml(definition), left, keepsFirmware } }),
+    ...(restores !== "nothing" && { restored: { xml: writeXml(definition), left, keepsFirmware, dropped: [...lost] } }),
     async run(control) {
       if (restores !== "everything") throw refusal(`the disks of ${guest} have reappeared, so nothing was done`);
-      if (!keepsFirmware) await openFirmware(subject, saved);
+      if (!keepsFirmware) await deps.backups.firmware.fetch(subject.jobId, task.source);
       await using _kept = await opened.directory.keepWhileReading(opened.chain, subject.jobId);
       await verifyChain(opened, control);
       await creation.run(control);
+      if (!keepsFirmware) await deps.backups.spreadFirmware(subject.jobId, task.source, reachableHosts(deps));
       if (ifLost && (await lossNow(created)) !== "everything")
         throw refusal(`the disks of ${guest} have reappeared, so they stay`);
     },
@@ -134,7 +131,7 @@ async function destinationsOf(
     backup.disks.map(async (disk) => ({
       ...disk,
       // An earlier policy names the disk that this one replaces, as after a move to a pool.
-      name: volumeName(guest, disk.target, id, mode === "replace"),
+      name: volumeName(guest, disk.target, id, mode !== "copy"),
       element: elements.get(disk.target),
       // The verification reports an image that cannot be read.
       usedBytes: await imageFiles.copyBytes(images.imageOf(disk.target)).catch(() => 0),

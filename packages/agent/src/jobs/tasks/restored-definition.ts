@@ -1,4 +1,5 @@
 /** Builds the definition of a restored guest. */
+
 import {
   childNamed,
   clonedDefinition,
@@ -6,20 +7,23 @@ import {
   describeSource,
   devicesIn,
   disksByTarget,
+  type FirmwareLocation,
+  firmwareLocations,
   leftDisks,
   mapDisks,
   newElement,
   withAttribute,
   withChild,
+  withFirmwareAt,
   withImageOf,
   withoutChildren,
   withoutLeftDisks,
-  withText,
   writtenDisks,
   writtenShares,
   type XmlElement,
 } from "@berth/domain-xml";
 import type { Backup } from "@berth/records/backups/catalog";
+import { firmwareNames } from "@berth/records/start/firmware";
 import { refusal, type TaskOf } from "./task-context.ts";
 
 export interface Restoration extends Pick<TaskOf<"restore">, "mode" | "id" | "ifLost"> {
@@ -30,17 +34,21 @@ export interface Restoration extends Pick<TaskOf<"restore">, "mode" | "id" | "if
   readonly present: XmlElement | undefined;
   /** The `<disk>` of each new image, by its target. Empty if the guest keeps its disks. */
   readonly images: ReadonlyMap<string, XmlElement>;
+  /** The targets of the guest's disks that are gone, and that the backup lacks. */
+  readonly lost: readonly string[];
+  /** The saved firmware locations that other guests have now, each with that guest. */
+  readonly taken: readonly (readonly [FirmwareLocation, string | undefined])[];
 }
 
 /** @throws AgentError if a copy could not run beside its original */
 export function restoredDefinition(restoration: Restoration) {
-  const { guest, backup, saved, present, images, mode } = restoration;
+  const { guest, saved, present, images, mode, lost, taken } = restoration;
   const base = present === undefined ? saved : withDisksOf(present, saved, images);
   const unsaved = writtenDisks(base).filter(({ target }) => images.size > 0 && !images.has(target));
   // Another guest must not write to the original's disks, and a deleted guest's may be gone.
   const isDropped = (disk: XmlElement, target: string) =>
     unsaved.some((each) => each.target === target) &&
-    (mode === "add" ? childNamed(disk, "shareable") === undefined : mode !== "replace");
+    (mode === "add" ? childNamed(disk, "shareable") === undefined : mode !== "replace" || lost.includes(target));
   const dropped = [...disksByTarget(base)].filter(([target, disk]) => isDropped(disk, target)).map(([key]) => key);
   // The switch to the restored disks writes the list of left disks anew.
   const restored = mapDisks(withoutLeftDisks(base), (disk, target) => {
@@ -55,19 +63,29 @@ export function restoredDefinition(restoration: Restoration) {
     ),
     ...(mode === "copy" ? writtenShares(base) : []).map(({ source }) => `${guest} does not get ${source.place}.`),
   ];
-  const replaced = [...images.keys()].flatMap((target) => {
-    const [now, before] = [present && disksByTarget(present).get(target), disksByTarget(saved).get(target)];
-    const copied = backup.disks.find((disk) => disk.target === target)?.place;
-    const sources = new Set([now && describeSource(now), before && describeSource(before), copied]);
-    return [...sources].flatMap((source) => (source === undefined ? [] : { target, source }));
-  });
   for (const [target, disk] of present === undefined || restoration.ifLost ? [] : disksByTarget(present))
     if (images.has(target)) sentences.push(`The old disk ${describeSource(disk)} is kept until you delete it.`);
-  const earlier = leftDisks(base).map(({ target, source }) => ({ target, source }));
-  const left = [...new Map([...earlier, ...replaced].map((disk) => [disk.source, disk])).values()];
-  if (mode === "replace" || mode === "add") return { definition: withName(restored, guest), sentences, left };
-  const definition = mode === "copy" ? asCopy(restored, restoration) : withOwnVariables(restored, restoration);
-  return { definition, sentences, left: [] };
+  if (mode === "copy") return { definition: asCopy(restored, restoration), sentences, left: [] };
+  // The original of another fleet's guest may have its firmware state on storage that both fleets mount.
+  const moved = mode === "foreign" ? firmwareLocations(restored) : taken.map(([location]) => location);
+  for (const [{ kind, path }, user] of taken)
+    sentences.push(`${guest} gets its ${firmwareNames[kind]} at another path, because ${user} has ${path}.`);
+  const definition = withOwnFirmware(withName(restored, guest), moved, restoration);
+  return { definition, sentences, left: leftOf(base, moved, restoration) };
+}
+
+/** Lists all that an earlier policy may name, and that the guest must not return to. */
+function leftOf(base: XmlElement, moved: readonly FirmwareLocation[], restoration: Restoration) {
+  const { backup, saved, present, images, lost, mode } = restoration;
+  const series = mode === "foreign" ? undefined : backup.series;
+  const replaced = [...images.keys(), ...lost].flatMap((target) => {
+    const disks = [present, saved].flatMap((definition) => (definition && disksByTarget(definition).get(target)) ?? []);
+    const copied = backup.disks.find((disk) => disk.target === target)?.place ?? [];
+    return [disks.map(describeSource), copied].flat().map((source) => ({ target, source, series }));
+  });
+  const earlier = leftDisks(base).map(({ target, source, series }) => ({ target, source, series }));
+  const firmware = moved.map(({ kind, path }) => ({ target: kind, source: path }));
+  return [...new Map([...earlier, ...replaced, ...firmware].map((disk) => [disk.source, disk])).values()];
 }
 
 /** Adds the restored disks that the guest has lost since its backup. */
@@ -92,19 +110,17 @@ function withName(definition: XmlElement, name: string): XmlElement {
 
 const variablesPath = ({ guest, id }: Restoration) => `/var/lib/libvirt/qemu/nvram/${guest}_VARS-${id.slice(0, 8)}.fd`;
 
-/** The original's file of UEFI variables may be on storage that both fleets have. */
-function withOwnVariables(definition: XmlElement, restoration: Restoration): XmlElement {
-  const os = childNamed(definition, "os");
-  const nvram = os && childNamed(os, "nvram");
-  if (os === undefined || nvram === undefined) return definition;
-  const own = withText(withAttribute(nvram, "type", undefined), variablesPath(restoration));
-  return withChild(definition, withChild(os, own));
+function withOwnFirmware(definition: XmlElement, moved: readonly FirmwareLocation[], restoration: Restoration) {
+  const ownPath = ({ kind, path }: FirmwareLocation) =>
+    kind === "nvram" ? variablesPath(restoration) : `${path.replace(/\/+$/, "")}-${restoration.id.slice(0, 8)}`;
+  return moved.reduce((result, location) => withFirmwareAt(result, location.kind, ownPath(location)), definition);
 }
 
 /** The copy has the original's IP address, so its links are down. */
 function asCopy(original: XmlElement, restoration: Restoration): XmlElement {
   const { guest: name, id: uuid } = restoration;
-  const clone = clonedDefinition(original, { name, uuid, disks: new Map(), nvram: variablesPath(restoration) });
+  const cloned = clonedDefinition(original, { name, uuid, disks: new Map(), nvram: variablesPath(restoration) });
+  const clone = withOwnFirmware(cloned, firmwareLocations(original), restoration);
   const isWrittenShare = (device: XmlElement) =>
     writtenShares(newElement("domain", {}, [newElement("devices", {}, [device])])).length > 0;
   const devices = devicesIn(clone)

@@ -27,6 +27,8 @@ export function jobDirectory(path: string, jobId: string): string {
 /** The guest of a snapshot job. It connects to libvirt only when needed, since this host may not have the domain. */
 export class SnapshotGuest {
   readonly job: SnapshotJob;
+  /** What the work keeps open until it ends. */
+  readonly resources = new DisposableStack();
   #images: GuestImages | undefined;
 
   private constructor(job: SnapshotJob) {
@@ -38,6 +40,7 @@ export class SnapshotGuest {
     try {
       return await promiseOf(work(subject));
     } finally {
+      subject.resources.dispose();
       await subject.#images?.[Symbol.asyncDispose]();
     }
   }

@@ -12,6 +12,7 @@ export const externalIntent = z.object({ version, overlays });
 export const mergeIntent = externalIntent.extend({
   hasBegun: z.boolean(),
   released: z.array(path).readonly(),
+  incomplete: path.optional(),
   /** The snapshot's notes before the job. */
   notes: z
     .object({

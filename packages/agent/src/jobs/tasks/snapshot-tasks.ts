@@ -9,6 +9,7 @@ import {
   imageFormat,
   isEncrypted,
   writtenShares,
+  type XmlElement,
 } from "@berth/domain-xml";
 import type { GuestSnapshot } from "@berth/drivers/libvirt/guest-images";
 import { guestWord } from "@berth/model";
@@ -20,12 +21,13 @@ import type { JobOverlay } from "@berth/records/jobs/storage/snapshot-ports";
 import { revertRunning, revertStopped } from "@berth/records/jobs/storage/snapshot-revert";
 import { barrierSuffix } from "@berth/records/start/chain-check";
 import type { Task } from "@berth/records/task";
-import { snapshotFiles } from "@berth/storage";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { imageFiles, layoutParts, snapshotFiles } from "@berth/storage";
 import { imageDirectory } from "./disk-tasks.ts";
 import { requireSpace } from "./free-space.ts";
 import { fleetImageUsers } from "./image-users.ts";
 import { describeFiles, hasLocalFile } from "./job-files.ts";
-import { deniedCommit, mergePorts } from "./merge-ports.ts";
+import { baseImage, deniedCommit, mergePorts } from "./merge-ports.ts";
 import { jobDirectory, SnapshotGuest } from "./snapshot-guest.ts";
 import { chainsOf, findSnapshot, listSnapshots, pathOf, SnapshotCheck } from "./snapshot-integrity.ts";
 import { externalPorts, internalPorts, revertPorts } from "./snapshot-ports.ts";
@@ -40,6 +42,17 @@ function limitsBeforeFirstRun({ deps: { home, policy }, guest }: TaskGuest): rea
     limit,
     `warning: ${home.self} is not in the class ${promise.hostClass}. ${guest} cannot start until its class includes ${home.self}, or its snapshots are deleted.`,
   ];
+}
+
+/** The tools of snapshots, including libvirt's own, open a disk by its path alone. */
+export function requireWholeImages({ guest, disks }: TaskGuest): void {
+  for (const { target, element } of disks) {
+    const part = layoutParts(element).find((name) => name !== "encryption");
+    if (part !== undefined)
+      throw refusal(
+        `the disk ${target} of ${guest} has <${part}>, which snapshots ignore; use \`berth backup create\`, or first move it with \`berth set --pool\``,
+      );
+  }
 }
 
 /** libvirt keeps a snapshot inside the images only if all are qcow2 and the guest has no UEFI variables. */
@@ -232,6 +245,8 @@ export async function deleteSnapshot(subject: TaskGuest, { name }: TaskOf<"delet
   for (const overlay of overlays) {
     if (isActive && (await subject.images.overlays.isCommitDenied(overlay))) throw deniedCommit(guest, overlay.base);
     const disk = subject.disks.find(({ target }) => target === overlay.target);
+    if (disk !== undefined && (isActive ? disk.file !== overlay.path : !hasEncryptedImage(disk.element)))
+      await requireReadable(subject, disk.element, overlay);
     if (!isActive && ((disk && hasEncryptedImage(disk.element)) || !(await snapshotFiles.isChangeable(overlay.base))))
       throw refusal(
         `the images of ${name} can be merged only while ${guest} runs; run \`berth start ${guestWord(guest)}\` first`,
@@ -253,6 +268,23 @@ export async function deleteSnapshot(subject: TaskGuest, { name }: TaskOf<"delet
     ],
     ...(await (overlays.length > 0 ? planMerge : planErasure)(subject, snapshot)),
   };
+}
+
+/** qemu-img merges the images of a stopped guest, and checks the merge of a running guest's lower image. */
+async function requireReadable(
+  { deps, isActive }: TaskGuest,
+  disk: XmlElement,
+  overlay: GuestSnapshot["overlays"][number],
+) {
+  try {
+    const base = baseImage(deps, disk, overlay);
+    if (isActive) await imageFiles.sizes(base);
+  } catch (error) {
+    if (!isActive) throw error;
+    throw refusal(
+      `Berth could not check a merge into ${overlay.base}: ${reasonOf(error)}; delete the later snapshots first`,
+    );
+  }
 }
 
 async function planErasure(subject: TaskGuest, { name, internalDisks, targets }: GuestSnapshot) {

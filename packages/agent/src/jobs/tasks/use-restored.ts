@@ -11,51 +11,73 @@ import {
   parseXml,
   writeInline,
   writtenDisks,
+  type XmlElement,
 } from "@berth/domain-xml";
 import { firmwareNames } from "@berth/records/start/firmware";
 import { hasRunOn } from "@berth/records/start/outdated-copy";
 import type { StoredRecord } from "@berth/records/state-record";
 import { uuidIn } from "@berth/records/written-disks";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { InspectedDisk } from "@berth/storage";
+import type { FirmwareStates } from "../../backups/fetched-firmware.ts";
 import { replaceFirmwareFiles } from "../../backups/firmware-files.ts";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
 import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
 import { definedXml } from "../../guests/definitions/next-definition.ts";
 import { saveCopies } from "../../storage/records/guest-metadata.ts";
-import { openBackup, openFirmware } from "./restore-task.ts";
+import { requireOwnFirmware } from "./restored-firmware.ts";
 import { SnapshotGuest } from "./snapshot-guest.ts";
 import { type DiskGuest, inspect, type PlannedTask, refusal, type TaskOf } from "./task-context.ts";
 
 type Subject = Pick<DiskGuest, "deps" | "guest" | "jobId">;
 
-export function useRestored(subject: Subject, task: TaskOf<"use-restored">): PlannedTask {
+export async function useRestored(subject: Subject, task: TaskOf<"use-restored">): Promise<PlannedTask> {
+  const parse = parseXml(task.xml);
+  if (!parse.ok) throw refusal("the job's definition of the guest is damaged");
+  const states = await fetchStates(subject, task, parse.root);
   const sentences: string[] = [];
   return {
     sentences: [],
     run: (control) =>
       SnapshotGuest.run({ ...subject, ...control }, (guest) =>
-        taskOf(async () => void sentences.push(...(await switchGuest(guest, task)))),
+        taskOf(async () => void sentences.push(...(await switchGuest(guest, task, parse.root, states)))),
       ),
     results: () => sentences,
   };
 }
 
-async function switchGuest(subject: SnapshotGuest, task: TaskOf<"use-restored">): Promise<readonly string[]> {
+/** A failure before the switch has begun takes the restore back, so that the guest runs on its old disks again. */
+async function fetchStates(subject: Subject, task: TaskOf<"use-restored">, definition: XmlElement) {
+  const { deps, jobId } = subject;
+  try {
+    await requireOwnFirmware(subject, definition, task.mode);
+    return task.keepsFirmware ? undefined : await deps.backups.firmware.fetch(jobId, task.source);
+  } catch (error) {
+    const hasBegun = deps.backups.openJobs().find(({ id }) => id === jobId)?.hasBegun !== false;
+    throw task.mode !== "replace" || hasBegun ? error : new AgentError("REFUSED", reasonOf(error));
+  }
+}
+
+/** @param fetched undefined if the guest keeps its recorded firmware state */
+async function switchGuest(
+  subject: SnapshotGuest,
+  task: TaskOf<"use-restored">,
+  definition: XmlElement,
+  fetched: FirmwareStates | undefined,
+): Promise<readonly string[]> {
   const { job } = subject;
   const { deps, guest } = job;
   const { home } = deps.recorder.machine;
-  const parse = parseXml(task.xml);
-  if (!parse.ok) throw refusal("the job's definition of the guest is damaged");
   const held = deps.records.get(guest);
-  const restored = writtenDisks(parse.root).filter(({ source }) => source.place.includes(job.jobId.slice(0, 8)));
+  const restored = writtenDisks(definition).filter(({ source }) => source.place.includes(job.jobId.slice(0, 8)));
   // The operator may have given the job's stop up, and started the guest on the restored state.
   if (held !== undefined && restored.some(({ source }) => hasRunOn(held, source.place))) return [];
   await subject.until(`${guest} is not off, or its promise has not arrived`, async () => {
     const isPromised = deps.backups.guest(guest) !== undefined;
     return isPromised && home.isOff(guest) && deps.ownership.mayRunOn(guest) === undefined;
   });
-  const states = task.keepsFirmware ? held?.firmware : await openFirmware(job, (await openBackup(task.source)).saved);
-  const locations = firmwareLocations(parse.root);
+  const states = fetched ?? held?.firmware;
+  const locations = firmwareLocations(definition);
   const found = await inspect(
     deps,
     locations.map(({ path }) => path),

@@ -1,11 +1,14 @@
 /** Compares backups with their digests, and notes the result beside each, where every host finds it. */
-import { type Backup, GuestBackups } from "@berth/records/backups/catalog";
+import { type Backup, type BackupCheck, GuestBackups } from "@berth/records/backups/catalog";
 import { backupsNamed } from "@berth/records/backups/restore-rules";
-import { type BackupDirectory, BackupImages } from "@berth/storage/backups";
+import { BackupDirectory, BackupImages } from "@berth/storage/backups";
 import { type PlannedTask, refusal, type TaskControl, type TaskDependencies, type TaskOf } from "./task-context.ts";
 
-export async function verifyBackups(deps: TaskDependencies, { of }: TaskOf<"verify-backups">): Promise<PlannedTask> {
-  const directory = deps.backups.directory();
+export async function verifyBackups(
+  deps: TaskDependencies,
+  { of, root }: TaskOf<"verify-backups">,
+): Promise<PlannedTask> {
+  const directory = root === undefined ? deps.backups.directory() : new BackupDirectory(root);
   const select = async () => {
     const catalog = await directory.catalog();
     const named = of && backupsNamed(catalog, { guest: of, identity: deps.backups.guest(of)?.identity });
@@ -19,19 +22,25 @@ export async function verifyBackups(deps: TaskDependencies, { of }: TaskOf<"veri
     sentences: [`${deps.home.self} reads ${counted} in ${directory.path}.`],
     isHarmless: true,
     async run(control) {
+      const found = new Map<string, BackupCheck>();
       for (const [index, backup] of backups.entries()) {
         const onProgress = (fraction: number) => control.onProgress((index + fraction) / backups.length, "verifying");
-        await checkBackup(directory, backup, { ...control, onProgress }).catch(async (error: unknown) => {
+        try {
+          // Another directory may be read-only, so the verdicts are not read back from it.
+          const problem = await checkBackup(directory, backup, { ...control, onProgress }, root !== undefined);
+          found.set(directory.pathOf(backup), { version: 1, atMs: Date.now(), problem });
+        } catch (error) {
           // It may have expired meanwhile.
           if ((await directory.catalog(backup.uuid)).backups.some(({ name }) => name === backup.name)) throw error;
-        });
+        }
       }
-      const after = await select();
+      const { backups: listed, unreadable } = await select();
+      const checked = listed.map((each) => ({ ...each, check: found.get(directory.pathOf(each)) ?? each.check }));
       const problems = [
-        ...[...GuestBackups.byUuid(after).values()].flatMap((own) =>
+        ...[...GuestBackups.byUuid({ backups: checked }).values()].flatMap((own) =>
           own.all.flatMap((each) => (own.problemOf(each) ? `${each.guest} ${each.name}: ${own.problemOf(each)}` : [])),
         ),
-        ...after.unreadable.map((folder) => `${directory.pathOf(folder)}: its manifest cannot be read`),
+        ...unreadable.map((folder) => `${directory.pathOf(folder)}: its manifest cannot be read`),
       ];
       const more = problems.length > 5 ? `; and ${problems.length - 5} more` : "";
       if (problems.length > 0) throw refusal(`backups are damaged: ${problems.slice(0, 5).join("; ")}${more}`);

@@ -12,8 +12,15 @@ import type { GuestImages } from "@berth/drivers/libvirt/guest-images";
 import { formatBytes } from "@berth/model";
 import { isPoolHost, isSameStorage, type Pool, poolSource } from "@berth/runtime/config/pool";
 import { imageFiles } from "@berth/storage";
-import type { OpenVolume, VolumeMark } from "@berth/storage/volumes";
-import { openAloneIfDegraded, withExport } from "./disk-export.ts";
+import type { VolumeMark } from "@berth/storage/volumes";
+import {
+  estimateCopy,
+  openAloneIfDegraded,
+  openStoppedDisk,
+  stoppedImageOf,
+  stoppedVolumeOf,
+  withExport,
+} from "./disk-export.ts";
 import { requireSpace, withinReserve } from "./free-space.ts";
 import { readIntent } from "./job-files.ts";
 import {
@@ -164,7 +171,7 @@ export async function createVolume(
 
 export async function copyInto(
   { deps, onProgress, signal }: RunningTask,
-  from: Omit<OpenVolume, symbol>,
+  from: imageFiles.ImageFile,
   { pool, name }: GuestVolume,
 ) {
   const volumes = deps.pools.volumes(pool);
@@ -181,18 +188,18 @@ export async function copyOf(
   owner = ownerOf(subject),
 ): Promise<NewVolume> {
   const { deps, guest, running } = subject;
-  const { target, file, format } = disk;
+  const { target, file } = disk;
   if (hasEncryptedImage(disk.element))
     throw refusal(`the disk ${target} of ${guest} is encrypted, and its copy would not be`);
-  const [volume, image] = [volumeOf(deps, disk), file === undefined ? undefined : { path: file, format }];
+  const volume = running ? undefined : stoppedVolumeOf(deps, disk);
   const bytes = running
     ? await running.capacityBytes(target)
-    : volume && format === "raw"
+    : volume
       ? await deps.pools.volumes(volume.pool).size(volume.name)
-      : image && (await imageFiles.sizes(image)).bytes;
-  if (bytes === undefined) throw refusal(`${target} is in no pool, so it can be copied only while ${guest} runs`);
-  if (running === undefined && volume !== undefined) await openAloneIfDegraded(deps, volume);
-  return { pool, name, target, bytes, owner, usedBytes: image ? await imageFiles.copyBytes(image) : bytes };
+      : file && (await imageFiles.sizes(stoppedImageOf(deps, disk))).bytes;
+  if (typeof bytes !== "number") throw refusal(`${target} is in no pool, so it can be copied only while ${guest} runs`);
+  if (volume !== undefined) await openAloneIfDegraded(deps, volume);
+  return { pool, name, target, bytes, owner, usedBytes: (await estimateCopy(subject, disk)) ?? bytes };
 }
 
 /** Extends the plan of a clone's files, of which it may have none, by the volumes that are copied before them. */
@@ -225,11 +232,8 @@ export async function copyDisksTo(
   };
   const copyStopped = async (volume: NewVolume, part: RunningTask) => {
     const disk = disks.find(({ target }) => target === volume.target) as TaskDisk;
-    const original = volumeOf(deps, disk);
-    await using opened =
-      original &&
-      ((await openAloneIfDegraded(deps, original)) ?? (await deps.pools.volumes(original.pool).open(original.name)));
-    await copyInto(part, opened ?? { path: disk.file ?? "", format: disk.format }, volume);
+    await using opened = await openStoppedDisk(deps, disk, "promoted");
+    await copyInto(part, opened, volume);
   };
   const targets = volumes.map(({ target }) => target);
   await createAndFill(job, volumes, (filling) =>

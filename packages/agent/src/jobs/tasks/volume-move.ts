@@ -1,4 +1,5 @@
 /** Moves a disk to a pool. */
+
 import { setTimeout as delay } from "node:timers/promises";
 import {
   describeSource,
@@ -28,6 +29,7 @@ import {
   type StoppedMovePorts,
 } from "@berth/records/jobs/storage/volume-steps";
 import { hasRunOn } from "@berth/records/start/outdated-copy";
+import { watchWrites } from "@berth/storage";
 import * as z from "zod";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
 import { lastEpoch } from "./delete-disks.ts";
@@ -255,8 +257,12 @@ function movePorts(subject: SnapshotGuest, volume: NewVolume): MovePorts {
       subject.withImages(async (images) => {
         deps.pools.filling.begin(volume.name);
         await createAndFill(job, [volume], async (filling) => {
+          // QEMU checks its own flushes, but makes none for a disk with `cache='unsafe'`.
+          await using to = await deps.pools.volumes(volume.pool).open(volume.name);
+          using watch = to.path.startsWith("/") ? await watchWrites(to.path, filling) : undefined;
           await beginMirror(deps, images, volume);
           await awaitMirror(images, volume, filling);
+          await watch?.flush();
         });
         await seal(job, volume, true);
       }),

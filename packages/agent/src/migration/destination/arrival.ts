@@ -3,7 +3,7 @@ import type { IncomingMigration, MigrationDriver } from "@berth/drivers/migratio
 import { uuidIn } from "@berth/records/written-disks";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
-import { markUnfinished } from "@berth/storage";
+import { markUnfinished, type WriteWatch, watchWrites } from "@berth/storage";
 import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
 import type { CallRequest, CallResponse, OfferedDisk } from "../calls.ts";
 import { type MigrationContext, openMover } from "../context.ts";
@@ -24,6 +24,7 @@ export class Arrival {
   cookie: string | undefined;
   readonly #context: MigrationContext;
   readonly #made: string[] = [];
+  readonly #watches: WriteWatch[] = [];
   #mover: MigrationDriver | undefined;
   #receiving: IncomingMigration | undefined;
   #preparing: Promise<unknown> | undefined;
@@ -163,6 +164,7 @@ export class Arrival {
       await markUnfinished(disk.path, `Unfinished copy of a disk of ${guest}. The original is on ${peer}.`);
       await mover.createDisk({ ...disk, backing: [] });
       this.#made.push(disk.path);
+      this.#watches.push(await watchWrites(disk.path));
       await syncDirectoryOf(disk.path);
     }
   }
@@ -172,6 +174,8 @@ export class Arrival {
     if (this.#receiving === undefined)
       throw new AgentError("OPERATION_INVALID", "no incoming migration is waiting for the guest");
     const last = await this.#receiving.finish(cookie, run);
+    // QEMU checks its own flushes, but makes none for a disk with `cache='unsafe'`.
+    await Promise.all(this.#watches.map((watch) => watch.flush()));
     // A cleanup that has begun removes the disks, so the source must not be told that they are complete.
     this.#requireOpen();
     this.cookie = last;
@@ -180,6 +184,7 @@ export class Arrival {
   async #end(): Promise<void> {
     const { links } = this.#context;
     await this.#preparing;
+    for (const watch of this.#watches) watch[Symbol.dispose]();
     await links.close(this.id);
     const isBroken = this.#mover !== undefined && this.cookie === undefined;
     if (this.isPostCopy) this.#warn(`${this.guest} lost the rest of its memory in post-copy, and restarts`);

@@ -1,6 +1,16 @@
 /** Compares two evaluated policies, part by part, so that a change can be named and recognized in a later policy. */
 
-import { attributeOf, descend, elementsOf, parseXml, textOf, writeXml, type XmlElement } from "@berth/domain-xml";
+import {
+  attributeOf,
+  descend,
+  describeSource,
+  deviceKey,
+  elementsOf,
+  parseXml,
+  textOf,
+  writeXml,
+  type XmlElement,
+} from "@berth/domain-xml";
 import type { EnvironmentPromise } from "@berth/model";
 import { deviceTag } from "@berth/policy";
 
@@ -12,9 +22,12 @@ export interface PromiseChange {
   /** Describes the change. It has no value that could be a secret. */
   readonly text: string;
   readonly isDefinition: boolean;
+  /** Set if a disk is to get another source. That is absent if the promise now leaves the disk to the built guest. */
+  readonly newSource?: { readonly target: string; readonly source?: string };
 }
 
 interface Part {
+  readonly disk?: { readonly target: string; readonly source: string };
   readonly value: string;
   readonly shown?: string;
   readonly isDefinition: boolean;
@@ -43,8 +56,18 @@ export function promiseChanges(
         part,
         isDefinition,
         text: `${part} ${changeText(from.get(part), to.get(part))}`,
+        ...sourceChange(from.get(part), to.get(part), was.resources.spec !== undefined && !is.resources.spec),
       }));
   });
+}
+
+function sourceChange(
+  from: Part | undefined,
+  to: Part | undefined,
+  dropsSpec: boolean,
+): Pick<PromiseChange, "newSource"> {
+  if (to?.disk !== undefined) return to.disk.source === from?.disk?.source ? {} : { newSource: to.disk };
+  return dropsSpec && from?.disk?.target === "vda" ? { newSource: { target: from.disk.target } } : {};
 }
 
 /** The first of two promises for a name counts. */
@@ -109,7 +132,8 @@ function partsOf(promise: EnvironmentPromise, readsXml: boolean): ReadonlyMap<st
     for (let count = 2; parts.has(part); count += 1) part = `${label} (${count})`;
     const isSize = ["memory", "currentMemory", "vcpu"].includes(element.name);
     const shown = `${textOf(element)} ${attributeOf(element, "unit") ?? ""}`.trim();
-    parts.set(part, { value: writeXml(element), isDefinition: true, ...(isSize && { shown }) });
+    const disk = element.name === "disk" && { target: deviceKey(element), source: describeSource(element) };
+    parts.set(part, { value: writeXml(element), isDefinition: true, ...(isSize && { shown }), ...(disk && { disk }) });
   }
   return parts;
 }

@@ -34,3 +34,13 @@ export function damagedBackups({ status: { backups } }: FindingInput): FindingRe
     isQuiet: damaged.every(({ damage_replaced: isReplaced }) => isReplaced),
   };
 }
+
+export function exposedBackups({ status: { backups } }: FindingInput): FindingResult | undefined {
+  const hosts = backups?.exposed_on ?? [];
+  if (hosts.length === 0) return undefined;
+  return {
+    headline: `Other users of ${listed(hosts)} can read the backups`,
+    lines: ["The backup directory has the guests' disks, and lets other users than root read them."],
+    command: "berth backup setup --help",
+  };
+}

@@ -7,7 +7,7 @@
  */
 
 import type { FindingItem } from "../items/status-items.ts";
-import { damagedBackups, overdueBackups } from "./backup-findings.ts";
+import { damagedBackups, exposedBackups, overdueBackups } from "./backup-findings.ts";
 import { mayRunNowhere, runsNowhere } from "./failover-findings.ts";
 import type { FindingInput, FindingRule } from "./finding.ts";
 import * as guests from "./guest-findings.ts";
@@ -213,6 +213,14 @@ export const findingRules = {
     whatToDo:
       "Check the backup storage. `berth backup create GUEST` begins a new chain, and the damaged backups expire as usual.",
     find: damagedBackups,
+  },
+  BACKUP_EXPOSED: {
+    level: "today",
+    alert: { of: "fleet", after: "15m" },
+    title: "Backups that other users can read",
+    whatToDo:
+      "Mount the backup storage so that only root can read it, or accept the risk with `berth backup setup DIRECTORY --allow-other-readers`.",
+    find: exposedBackups,
   },
   POOL_FAILING: {
     level: "today",

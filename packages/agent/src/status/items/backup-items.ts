@@ -41,4 +41,6 @@ export interface BackupStatus {
   readonly guests: readonly GuestBackupItem[];
   /** The hosts that cannot use the directory. */
   readonly problems: readonly Readonly<Record<"host" | "reason", string>>[];
+  /** The hosts on which other users than root can read the backups, unless the set-up has accepted that. */
+  readonly exposed_on: readonly string[];
 }

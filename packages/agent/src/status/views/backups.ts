@@ -21,6 +21,7 @@ export const backupStatus = memoizePerSnapshot((snapshot: AgentSnapshot): Backup
   return {
     guests: [...new Set(names)].map((guest) => itemOf(guest, states.get(guest), snapshot.wallClockMs)),
     problems: reports.flatMap(([host, { problem }]) => (problem && isReachable(host) ? { host, reason: problem } : [])),
+    exposed_on: reports.flatMap(([host, { isExposed }]) => (isExposed && isReachable(host) ? host : [])),
   };
 });
 

@@ -1,7 +1,7 @@
 import type { HostId, PlacementSnapshot } from "@berth/claims";
 import { type EnvironmentPromise, isManagedType, redactJson } from "@berth/model";
 import { placementKey } from "../../policy/placement-key.ts";
-import { promiseChanges } from "../../policy/rollout/promise-changes.ts";
+import { changeKey, type PromiseChange, promiseChanges } from "../../policy/rollout/promise-changes.ts";
 import type { GuestItem } from "../items/status-items.ts";
 
 export interface PushEffect {
@@ -12,8 +12,9 @@ export interface PushEffect {
   /**
    * `misplace`: the guest keeps running outside its class. `unprotect`: it keeps running without failover. `change`: the
    * definition of a running guest changes. `undo`: the push takes back a change that its files do not know of.
+   * `keep`: the guest stays on a disk that a restore or a move has given it, although the policy names another.
    */
-  readonly effect: "stop" | "pause" | "delete" | "move" | "misplace" | "unprotect" | "change" | "undo";
+  readonly effect: "stop" | "pause" | "delete" | "move" | "misplace" | "unprotect" | "change" | "undo" | "keep";
   readonly reason: string;
 }
 
@@ -34,6 +35,8 @@ export interface PushSources {
   readonly current: readonly EnvironmentPromise[];
   readonly guests: readonly Pick<GuestItem, "name" | "host" | "state" | "promised" | "protected">[];
   readonly placement: PlacementSnapshot;
+  /** The changes of disks that will not happen. */
+  readonly kept?: readonly PromiseChange[];
 }
 
 type Verdict = Pick<PushEffect, "effect" | "reason">;
@@ -46,7 +49,10 @@ const endings: Readonly<Partial<Record<EnvironmentPromise["state"], Verdict>>> =
 
 export function pushEffects(sources: PushSources): readonly PushEffect[] {
   const placed = placedEffects(sources);
-  return [...placed, ...unplacedEffects(sources, placed), ...definitionEffects(sources)];
+  const kept = (sources.kept ?? []).map(
+    ({ kind, name, text }) => ({ kind, name, host: null, effect: "keep", reason: text }) as const,
+  );
+  return [...placed, ...unplacedEffects(sources, placed), ...definitionEffects(sources), ...kept];
 }
 
 /** The agent may have hidden the secrets of the policy in force, which must not count as a change. */
@@ -54,7 +60,8 @@ function withoutSecrets(promises: readonly EnvironmentPromise[]): readonly Envir
   return JSON.parse(redactJson(JSON.stringify(promises)));
 }
 
-function definitionEffects({ first, next, before, current, guests }: PushSources): readonly PushEffect[] {
+function definitionEffects({ first, next, before, current, guests, kept = [] }: PushSources): readonly PushEffect[] {
+  const keptKeys = new Set(kept.map(changeKey));
   return [...next].flatMap(([host, { promises }]) => {
     if (first !== undefined && host !== first) return [];
     const running = new Set(
@@ -66,7 +73,7 @@ function definitionEffects({ first, next, before, current, guests }: PushSources
     const evaluated = before.get(host)?.promises;
     const changes = (
       evaluated ? promiseChanges(evaluated, applied) : promiseChanges(withoutSecrets(current), withoutSecrets(applied))
-    ).filter(({ isDefinition }) => isDefinition);
+    ).filter((change) => change.isDefinition && !keptKeys.has(changeKey(change)));
     return [...Map.groupBy(changes, ({ name }) => name)].map(
       ([name, own]): PushEffect => ({
         kind: "guest",

@@ -33,6 +33,7 @@ const extensionSchema: z.ZodType<RecordExtension> = z.looseObject({
   shares: z.array(identified.extend({ mount: text.exactOptional() })).exactOptional(),
   unopened: texts.exactOptional(),
   detached: texts.exactOptional(),
+  formerDisks: texts.exactOptional(),
   isCommitting: flag,
   retired: z.array(z.object({ path: text, modifiedMs: z.number() })).exactOptional(),
   backupFiles: texts.exactOptional(),

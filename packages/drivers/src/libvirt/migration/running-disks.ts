@@ -62,7 +62,7 @@ function pathOf(image: XmlElement): string | undefined {
   return childAttribute(image, "source", "file") ?? childAttribute(image, "source", "dev");
 }
 
-async function volumePath({ pools, volumes }: Connection, disk: XmlElement): Promise<string | undefined> {
+export async function volumePath({ pools, volumes }: Connection, disk: XmlElement): Promise<string | undefined> {
   const [pool, volume] = [childAttribute(disk, "source", "pool"), childAttribute(disk, "source", "volume")];
   if (pool === undefined || volume === undefined) return undefined;
   const path = await volumes.path(await volumes.lookupByName(await pools.lookupByName(pool), volume));

@@ -4,6 +4,9 @@
  *
  * QEMU merges for a running guest, and qemu-img for a stopped one. qemu-img works on the overlay in a directory of the
  * job, so that no host can start the guest meanwhile, even on storage without locks.
+ *
+ * QEMU drops a lower image without checking that its data has reached the base (block/commit.c). That overlay therefore
+ * stays until it has been compared with the base, and the guest returns to it if they differ.
  */
 import { Refusal } from "../../refusal.ts";
 import { attempt, type Task } from "../../task.ts";
@@ -17,6 +20,8 @@ export interface MergeIntent {
   readonly hasBegun: boolean;
   /** The overlays that may have been deleted after a complete commit. */
   readonly released: readonly string[];
+  /** The overlay that QEMU has dropped, although its base lacks some of its data. */
+  readonly incomplete?: string | undefined;
 }
 
 export interface MergePorts extends OverlayPorts {
@@ -29,6 +34,15 @@ export interface MergePorts extends OverlayPorts {
   beginCommit(overlay: JobOverlay, isTop: boolean): Task;
   /** Waits until the commit of a top image is ready for its pivot, or until the commit has ended or failed. */
   awaitCommit(overlay: JobOverlay): Task<"ready" | "ended">;
+  /** Returns false if a write to the base has failed since this host began the commit. */
+  flushBase(overlay: JobOverlay): Task<boolean>;
+  /** Whether the storage of the base has all data of the overlay. */
+  isInBase(overlay: JobOverlay): Task<boolean>;
+  abortCommit(overlay: JobOverlay): Task;
+  /** Puts the overlay back into the chain of the guest's next start. */
+  defineWith(overlay: JobOverlay): Task;
+  /** Ends the guest's process, which the fleet then starts again. */
+  endProcess(): Task;
   /** Switches the guest to the base, and waits until libvirt has deleted the overlay. */
   pivot(overlay: JobOverlay): Task;
   /** Moves the overlay into the job's directory. Fails if a process has it open. */
@@ -66,11 +80,30 @@ export function* recoverMerge(ports: MergePorts, intent: MergeIntent): Task<Reco
     yield* ports.record();
     return "undone";
   }
+  const dropped = intent.overlays.find(({ path }) => path === intent.incomplete);
+  if (dropped !== undefined) return yield* returnTo(ports, dropped);
   yield* requireStorage(ports, intent.overlays);
   for (const overlay of intent.overlays) yield* ports.putBack(overlay);
   if ((yield* ports.locate()) !== "running") yield* replaceDeleted(ports, intent);
   yield* finish(ports, intent);
   return "done";
+}
+
+/** The guest's process may read old data from the base, so it must not continue. */
+function* returnTo(ports: MergePorts, overlay: JobOverlay): Task<Recovered> {
+  const isRunning = (yield* requireGuest(ports)) === "running";
+  if ((yield* depthOf(ports, overlay)) < 0) {
+    yield* ports.defineWith(overlay);
+    yield* ports.record();
+    if (isRunning) yield* ports.endProcess();
+  }
+  return {
+    kept: `${notMerged(overlay)}. The guest was restarted with that overlay, and has all its data; then delete the snapshot again`,
+  };
+}
+
+function notMerged({ path, base }: JobOverlay): string {
+  return `QEMU could not merge ${path} into ${base}; check that its storage works and has free space`;
 }
 
 /** Lets the guest start if its host died between a commit and its record. An empty overlay reads the same as its base. */
@@ -88,24 +121,15 @@ function* finish(ports: MergePorts, intent: MergeIntent): Task {
   const released = new Set(intent.released);
   const release = (path: string) => ports.save({ ...intent, released: [...released.add(path)] });
   for (const overlay of intent.overlays) {
-    const { path, base } = overlay;
+    const { path } = overlay;
     const depth = yield* depthOf(ports, overlay);
-    if (depth < 0) continue;
     // A failover during this commit must not need an overlay that an earlier one has deleted.
-    yield* ports.record();
-    if (!isRunning) {
-      yield* mergeStopped(ports, overlay, () => release(path));
-      continue;
-    }
-    // The commit of a lower image ends without a pivot.
-    if (depth > 0) yield* release(path);
-    if (!(yield* ports.isCommitting(overlay))) yield* ports.beginCommit(overlay, depth === 0);
-    if ((yield* ports.awaitCommit(overlay)) === "ready") {
-      yield* release(path);
-      yield* ports.pivot(overlay);
-    }
-    if ((yield* depthOf(ports, overlay)) >= 0)
-      throw new Refusal(`QEMU could not merge ${path} into ${base}; check that its storage works and has free space`);
+    if (depth >= 0) yield* ports.record();
+    if (depth >= 0) yield* (isRunning ? mergeRunning : mergeStopped)(ports, overlay, () => release(path));
+    if (!released.has(path) || !(yield* isDroppedEarly(ports, overlay))) continue;
+    released.delete(path);
+    yield* ports.save({ ...intent, released: [...released], incomplete: path });
+    throw new Refusal(notMerged(overlay));
   }
   yield* ports.forget();
   yield* ports.record();
@@ -116,6 +140,26 @@ function* finish(ports: MergePorts, intent: MergeIntent): Task {
     if (released.has(overlay.path) && chains.get(overlay.target)?.includes(overlay.base) === true)
       yield* ports.remove([overlay.path]);
   }
+}
+
+function* mergeRunning(ports: MergePorts, overlay: JobOverlay, release: () => Task): Task {
+  const isTop = (yield* depthOf(ports, overlay)) === 0;
+  // The commit of a lower image ends without a pivot.
+  if (!isTop) yield* release();
+  if (!(yield* ports.isCommitting(overlay))) yield* ports.beginCommit(overlay, isTop);
+  if ((yield* ports.awaitCommit(overlay)) === "ready") {
+    const isDurable = yield* ports.flushBase(overlay);
+    if (isDurable) yield* release();
+    yield* isDurable ? ports.pivot(overlay) : ports.abortCommit(overlay);
+  }
+  if ((yield* depthOf(ports, overlay)) >= 0) throw new Refusal(notMerged(overlay));
+}
+
+/** Whether a lower overlay has left the guest's chain before all of its data was in the base. */
+function* isDroppedEarly(ports: MergePorts, overlay: JobOverlay): Task<boolean> {
+  const isBelowTop = (yield* depthOf(ports, { ...overlay, path: overlay.base })) > 0;
+  if (!isBelowTop || (yield* versionAt(ports, overlay.path)) === undefined) return false;
+  return !(yield* ports.flushBase(overlay)) || !(yield* ports.isInBase(overlay));
 }
 
 function* mergeStopped(ports: MergePorts, overlay: JobOverlay, release: () => Task): Task {

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { isDeepStrictEqual } from "node:util";
 import { expect, test } from "vitest";
 import {
   type MergeIntent,
@@ -20,10 +21,11 @@ function merging(place: GuestPlace = "running") {
   Object.assign(world, { next: { ...world.live }, snapshot: "complete" });
   world.recorded = world.state();
   const commits = new Map<string, { isTop: boolean }>();
+  const isLost = (path: string) => world.fault === `lost ${path}` || world.fault === `lost unnoticed ${path}`;
   const complete = ({ target, path, base }: JobOverlay) => {
-    world.write(base, world.image(path).blocks);
+    if (!isLost(path)) world.write(base, world.image(path).blocks);
     world.live[target] = world.next[target] = world.live[target]?.filter((each) => each !== path) ?? [];
-    if (world.fault !== "not deleted") world.files.delete(path);
+    if (world.fault !== "not deleted" && commits.get(path)?.isTop) world.files.delete(path);
     assert(commits.delete(path));
   };
   const move = (from: string, to: string) => world.files.set(to, world.image(from)).delete(from);
@@ -41,11 +43,21 @@ function merging(place: GuestPlace = "running") {
       commits.set(path, { isTop });
     }),
     awaitCommit: port((overlay) => {
-      world.write(overlay.base, world.read([overlay.path, overlay.base]));
+      world.write(overlay.base, isLost(overlay.path) ? {} : world.read([overlay.path, overlay.base]));
       if (world.fault === "full") commits.delete(overlay.path);
       else if (commits.get(overlay.path)?.isTop) return "ready";
       else complete(overlay);
       return "ended";
+    }),
+    flushBase: port(({ path }) => world.fault !== `lost ${path}`),
+    isInBase: port(({ path, base }) => isDeepStrictEqual(world.read([path, base]), world.read([base]))),
+    abortCommit: effect(({ path }) => commits.delete(path)),
+    defineWith: effect(({ target, path, base }) => {
+      world.next[target] = ["/vm/top", path, base];
+    }),
+    endProcess: effect(() => {
+      assert.deepEqual(world.recorded.next, world.next);
+      world.live = { ...world.next };
     }),
     pivot: port(complete),
     setAside: effect(({ path }) => move(path, `${path}.aside`)),
@@ -104,6 +116,21 @@ test("a merge that QEMU could not finish ends once the guest is stopped", () => 
   world.place = "stopped";
   check(finish(recover()));
   expect(world.snapshot).toBeUndefined();
+});
+
+test("a guest does not switch to a base whose flush has failed", () => {
+  const { world, recover, check } = afterFault("lost /vm/a.s", "free space");
+  expect(world.live.a).toEqual(["/vm/a.s", "/vm/a"]);
+  check(finish(recover()));
+});
+
+test.each(["lost", "lost unnoticed"])("a guest returns to a lower overlay whose data was %s in its merge", (how) => {
+  const { world, recover } = afterFault(`${how} /vm/b.s`, "free space");
+  for (let times = 0; times < 2; times += 1) {
+    expect(finish(recover())).toEqual({ kept: expect.stringContaining("delete the snapshot again") });
+    expect([world.live.b, world.recorded.next.b]).toEqual(Array(2).fill(["/vm/top", "/vm/b.s", "/vm/b"]));
+    world.requireWrites();
+  }
 });
 
 test("qemu-img changes nothing below a guest that has started before its overlay was set aside", () => {

@@ -1,0 +1,51 @@
+/** Does at the set-up what each night will do, so that unfit storage is refused while an operator is there. */
+import { randomUUID } from "node:crypto";
+import { AgentError } from "@berth/runtime/agent-error";
+import { classifyDisk, diskHost } from "../classify.ts";
+import { runTool } from "../run-tool.ts";
+import type { StorageUser } from "../storage-user.ts";
+import type { BackupDirectory } from "./backup-directory.ts";
+import { BackupImages } from "./backup-images.ts";
+import { serveImage } from "./image-server.ts";
+import { missingMountAbove } from "./missing-mount.ts";
+
+/** Makes a full backup and an increment of a small file, in a folder that no catalog lists, and deletes both. */
+export async function rehearseBackup(
+  directory: BackupDirectory,
+  { withImages }: { withImages: boolean },
+): Promise<void> {
+  const [uuid, signal] = [`rehearsal.${randomUUID().slice(0, 8)}`, AbortSignal.timeout(120_000)];
+  const folders = ["full", "increment"].map((name) => ({ uuid, name }));
+  try {
+    for (const [index, folder] of folders.entries()) {
+      await directory.create(folder, signal);
+      await directory.write(`${uuid}/${folder.name}/disk`, folder.name.repeat(512), signal);
+      if (!withImages) continue;
+      const images = new BackupImages(directory, folder);
+      const file = await serveImage({ path: directory.pathOf(folder, "disk"), format: "raw" }, signal, (image, inner) =>
+        images.write("vda", image, folders[index - 1]?.name, { signal: inner, onProgress: () => {} }),
+      );
+      await images.digest(file, signal, true);
+    }
+  } finally {
+    for (const folder of folders.toReversed()) await directory.remove(folder).catch(() => {});
+  }
+}
+
+/** @throws AgentError unless QEMU could keep its scratch files in the directory */
+export async function requireScratch(path: string, qemu: StorageUser | undefined): Promise<void> {
+  const fail = (fact: string) =>
+    Promise.reject(new AgentError("OPERATION_FAILED", `the scratch directory ${path} ${fact}`));
+  const host = diskHost();
+  if (classifyDisk({ type: "file", place: `${path}/any`, servers: [] }, host).backend.shared)
+    return fail("is not on a local disk");
+  const point = missingMountAbove(path, host);
+  if (point !== undefined) return fail(`is below ${point}, where nothing is mounted`);
+  await runTool(["test", "-d", path]).catch(() => fail("does not exist"));
+  await runTool(["sh", "-ec", 'rm "$(mktemp "$1/berth-probe-XXXXXXXX")"', "sh", path]).catch(() =>
+    fail("is not writable"),
+  );
+  if (qemu === undefined || qemu.uid === 0) return;
+  const asQemu = [`--reuid=${qemu.uid}`, `--regid=${qemu.gid}`, "--init-groups"];
+  await runTool(["setpriv", ...asQemu, "test", "-x", path]).catch(() => fail("is closed to QEMU's user"));
+}

@@ -1,0 +1,3 @@
+import { testFailingCopies } from "./failing-copies.ts";
+
+testFailingCopies(["flush"], { isFuse: true });
