@@ -9,7 +9,7 @@ write_release() {
   if [ ! -d "$root$releases/$name" ]; then
     staging=$root$releases/.draft
     rm -rf "$staging"
-    manual="docs README.md CONTRIBUTING.md test/README.md $(cd "$berth" && echo packages/*/README.md)"
+    manual="docs README.md CHANGELOG.md CONTRIBUTING.md test/README.md $(cd "$berth" && echo packages/*/README.md)"
     for part in package.json deploy packages/cli/bin packages/cli/dist $manual; do
       # An image may omit the manual.
       [ -e "$berth/$part" ] || continue

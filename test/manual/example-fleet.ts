@@ -18,7 +18,7 @@ const guests = [
   { name: "web2", host: "h2", cpus: 2, cpuPercent: 19, memoryGib: 2, usedGib: 1, address: "192.0.2.12" },
 ];
 const [gibKib, gibBytes] = [2 ** 20, 2 ** 30];
-const [release, policyDigest, hostMemoryGib] = ["0.5.0", "3e99ec93", 64];
+const [release, policyDigest, hostMemoryGib] = ["0.6.0", "3e99ec93", 64];
 
 const guestsOn = (host: string) => guests.filter((guest) => guest.host === host);
 const byHost = <Value>(value: (host: string) => Value) => new Map(hosts.map((host) => [host, value(host)]));

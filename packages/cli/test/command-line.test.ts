@@ -33,7 +33,7 @@ describe("the command line", () => {
   });
 
   it("prints its version", async () => {
-    expect(await run(["--version"])).toEqual({ exitCode: 0, stdout: "0.5.0\n", stderr: "" });
+    expect(await run(["--version"])).toEqual({ exitCode: 0, stdout: "0.6.0\n", stderr: "" });
   });
 
   it.each(commandTable.map(({ name }) => name))("prints the help of %s", async (name) => {

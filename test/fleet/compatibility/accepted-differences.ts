@@ -1,6 +1,6 @@
 /**
  * Every result in which this code may differ from the latest release. Only the correction of a wrong result belongs
- * here, and it also needs a note in docs/upgrading.md. An entry that does not occur fails, so a release empties the table.
+ * here, and it also needs a note in CHANGELOG.md. An entry that does not occur fails, so a release empties the table.
  */
 import type { Condition } from "./steps.ts";
 

@@ -42,9 +42,9 @@ describe("the nodes' image", () => {
     // The file must be in the checkout, which is the build context.
     using directory = mkdtempDisposableSync(join(checkout, ".package-"));
     const given = join(directory.path, "given.deb");
-    otherRelease(buildDebianPackage(directory.path), given, { version: "0.5.0+given" });
+    otherRelease(buildDebianPackage(directory.path), given, { version: "0.6.0+given" });
     await build(relative(checkout, given));
-    expect(await runIn(image, "dpkg-query", "-W", "berth")).toBe("berth\t0.5.0+given\n");
+    expect(await runIn(image, "dpkg-query", "-W", "berth")).toBe("berth\t0.6.0+given\n");
     const { stdout: here } = await promisify(execFile)(launcherIn(checkout), ["--version"]);
     for (const name of [image, "berth-test-node"]) {
       expect((await runIn(name, "berth", "--version")).replace(".dirty", "")).toBe(here.replace(".dirty", ""));

@@ -20,13 +20,13 @@ beforeAll(async () => {
   host = await SystemdHost.boot();
   const first = buildDebianPackage(directory);
   const at = (name: string) => join(host.share, `${name}.deb`);
-  otherRelease(first, at("first"), { version: "0.5.0+1" });
-  otherRelease(first, at("second"), { version: "0.5.0+2" });
+  otherRelease(first, at("first"), { version: "0.6.0+1" });
+  otherRelease(first, at("second"), { version: "0.6.0+2" });
   // Both releases fail only as an agent: `broken` already in the trial run, `faulty` when systemd starts it.
   const isAgent = `process.argv[2] === "agent"`;
-  otherRelease(first, at("broken"), { version: "0.5.0+3", code: `if (${isAgent}) process.exit(1);` });
+  otherRelease(first, at("broken"), { version: "0.6.0+3", code: `if (${isAgent}) process.exit(1);` });
   const takesOver = `${isAgent} && process.env.NOTIFY_SOCKET`;
-  otherRelease(first, at("faulty"), { version: "0.5.0+4", code: `if (${takesOver}) process.exit(1);` });
+  otherRelease(first, at("faulty"), { version: "0.6.0+4", code: `if (${takesOver}) process.exit(1);` });
   copyFileSync(packageOf(releases.firstPackage), at("released"));
   writeFileSync(join(host.share, "ticking.rom"), tickingRom("qemu"));
   writeFileSync(join(host.share, "promises.cf"), policy);
