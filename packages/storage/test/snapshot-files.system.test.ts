@@ -23,7 +23,7 @@ test("an empty overlay does not count as newer than its base, and replaces no fi
 
 test("a barrier needs the job's directory, stays newer than its image, and cannot be used as a disk", async () => {
   const { base, write, newer, path, job } = image();
-  await expect(snapshotFiles.createBarrier(path, base.path, job)).rejects.toThrow("No such file");
+  await expect(snapshotFiles.createBarrier(path, base.path, job)).rejects.toThrow(`cannot create ${job}/`);
   await snapshotFiles.createDirectory(job);
   await snapshotFiles.createBarrier(path, base.path, job);
   write();

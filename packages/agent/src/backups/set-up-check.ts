@@ -14,7 +14,6 @@ import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import { isSharedPath } from "../policy/shared-path.ts";
 import type { SettingsService } from "../settings/settings-service.ts";
 import type { backupCalls } from "./backup-calls.ts";
-import type { BackupStore } from "./backup-store.ts";
 
 export interface SetUpDependencies extends Pick<HostContext, "home" | "config"> {
   readonly hypervisors: Pick<HostHypervisors, "connections">;
@@ -22,7 +21,13 @@ export interface SetUpDependencies extends Pick<HostContext, "home" | "config"> 
   readonly jobRpc: Pick<Rpc<typeof backupCalls, "job-call", "job-answer">, "call" | "register">;
 }
 
-type Store = Pick<BackupStore, "plan" | "directory" | "folderIn">;
+interface Store {
+  /** The plan in force, and its folder. */
+  readonly plan: BackupPlan | undefined;
+  directory(): BackupDirectory;
+  folderIn(directory: string): string;
+}
+
 type Request = z.infer<(typeof backupCalls)["checkBackups"][0]>;
 type Facts = z.infer<(typeof backupCalls)["checkBackups"][1]>;
 type Result = Facts & { readonly host: HostId; readonly problem?: string };

@@ -18,7 +18,7 @@ const essential = (programs: string): ProgramPackage => ({ programs, relation: "
 /** Keyed by Debian package. Storage backends and fence devices name their own package when a program is missing. */
 export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   coreutils: essential(
-    "b2sum base64 cat chmod cp cut date dd dirname env head ln ls mkdir mkfifo mktemp mv nice readlink realpath rm rmdir seq sha256sum sleep sort stat sync tail timeout touch uname",
+    "b2sum base64 cat chmod cp cut date dd dirname env head ln ls mkdir mkfifo mktemp mv nice readlink realpath rm rmdir seq sha256sum sleep sort stat sync tail test timeout touch uname",
   ),
   "base-files": essential("awk"),
   bsdutils: essential("logger"),
