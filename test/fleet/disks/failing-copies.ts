@@ -8,6 +8,7 @@ import { launcher } from "../../support/launcher.ts";
 import { diskSite, diskXml, soon } from "./site.ts";
 
 const storageError = /No space left|Input\/output error|has failed|could not merge|failed while pivoting/;
+const mergeStates = ["stopped", "running", "running, below a later snapshot,"];
 
 /** `far` has its disk on healthy storage, and `near` on the failing one. Only FUSE can be a pool. */
 export function testFailingCopies(faults: readonly StorageFault[], { isFuse }: { readonly isFuse: boolean }): void {
@@ -88,32 +89,31 @@ export function testFailingCopies(faults: readonly StorageFault[], { isFuse }: {
       });
     }
 
-    test.each(["stopped", "running", "running, below a later snapshot,"])(
-      "loses nothing in the merge of a %s guest",
-      async (state) => {
-        const [base, offset] = [await imageOf("near"), 16 * (1 + 3 * faults.indexOf(fault) + (state.length % 3))];
-        await run("snapshot create near first");
-        await write("near", 9, `${offset}M 6M`);
-        if (state.includes("later")) await run("snapshot create near later");
-        const wanted = await digestOf(await imageOf("near"));
-        if (state === "stopped") await power("near", state);
-        await sh(storage.fail(fault));
-        const earlier = (await jobs()).map(({ id }) => id);
-        const deletion = berth(fleet().host("h1"), "snapshot delete near first --yes");
-        const reason = async () => (await jobs()).find(({ id }) => !earlier.includes(id))?.reason ?? "";
-        await expect.poll(reason, soon).toMatch(storageError);
-        await sh(storage.repair());
-        if ((await deletion).code !== 0) {
-          await runs("near");
-          await expect.poll(() => sh("virsh dumpxml near"), soon).toContain("near-vda.first.qcow2");
-          await run("snapshot delete near first --yes");
-        }
-        if (state.includes("later")) await run("snapshot delete near later --yes");
-        await power("near", "running");
-        await sh(storage.repair());
-        expect(await stateOf("near")).toEqual([base, wanted]);
-      },
-    );
+    test.each(mergeStates)("loses nothing in the merge of a %s guest", async (state) => {
+      // Only a write to new blocks can fail, so each merge has its own part of the disk.
+      const offset = 16 * (1 + 3 * faults.indexOf(fault) + mergeStates.indexOf(state));
+      const base = await imageOf("near");
+      await run("snapshot create near first");
+      await write("near", 9, `${offset}M 6M`);
+      if (state.includes("later")) await run("snapshot create near later");
+      const wanted = await digestOf(await imageOf("near"));
+      if (state === "stopped") await power("near", state);
+      await sh(storage.fail(fault));
+      const earlier = (await jobs()).map(({ id }) => id);
+      const deletion = berth(fleet().host("h1"), "snapshot delete near first --yes");
+      const reason = async () => (await jobs()).find(({ id }) => !earlier.includes(id))?.reason ?? "";
+      await expect.poll(reason, soon).toMatch(storageError);
+      await sh(storage.repair());
+      if ((await deletion).code !== 0) {
+        await runs("near");
+        await expect.poll(() => sh("virsh dumpxml near"), soon).toContain("near-vda.first.qcow2");
+        await run("snapshot delete near first --yes");
+      }
+      if (state.includes("later")) await run("snapshot delete near later --yes");
+      await power("near", "running");
+      await sh(storage.repair());
+      expect(await stateOf("near")).toEqual([base, wanted]);
+    });
   });
 }
 
