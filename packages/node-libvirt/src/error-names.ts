@@ -1,4 +1,4 @@
-/** Names of libvirt's `virErrorNumber` by number, from `include/libvirt/virterror.h` (libvirt 9.0). */
+/** Names of libvirt's `virErrorNumber` by number, from `include/libvirt/virterror.h` (libvirt 11.3). */
 export const libvirtErrorNames: readonly string[] = [
   "VIR_ERR_OK",
   "VIR_ERR_INTERNAL_ERROR",
@@ -111,4 +111,7 @@ export const libvirtErrorNames: readonly string[] = [
   "VIR_ERR_NO_HOSTNAME",
   "VIR_ERR_CHECKPOINT_INCONSISTENT",
   "VIR_ERR_MULTIPLE_DOMAINS",
+  "VIR_ERR_NO_NETWORK_METADATA",
+  "VIR_ERR_AGENT_COMMAND_TIMEOUT",
+  "VIR_ERR_AGENT_COMMAND_FAILED",
 ];

@@ -183,6 +183,18 @@ describe("a libvirt error", () => {
     });
   });
 
+  it.each([
+    [111, "VIR_ERR_NO_NETWORK_METADATA"],
+    [112, "VIR_ERR_AGENT_COMMAND_TIMEOUT"],
+    [113, "VIR_ERR_AGENT_COMMAND_FAILED"],
+  ])("has a name for the number %i of a newer libvirt", async (code, name) => {
+    await using server = await ScriptedServer.start((call, peer) =>
+      peer.refuse(call, { code, domain: 10, message: "" }),
+    );
+    await using connection = await connect(server.uri);
+    await expect(connection.host.uri()).rejects.toMatchObject({ code: name });
+  });
+
   it("gets a numeric code if its number is unknown, and a default message if it has none", async () => {
     await using server = await ScriptedServer.start((call, peer) =>
       peer.refuse(call, { code: 4711, domain: 0, message: null }),

@@ -1,5 +1,6 @@
 import type { XmlElement } from "@berth/domain-xml";
-import type { Connection, Domain } from "node-libvirt";
+import { type Connection, type Domain, LibvirtError } from "node-libvirt";
+import { isLibvirtCode } from "./libvirt-failure.ts";
 import { childAttribute, devicesOf } from "./migration/running-disks.ts";
 
 export function agentChannel(definition: XmlElement): "connected" | "disconnected" | "none" {
@@ -20,4 +21,17 @@ export async function agentCommand(
   const options = { deadlineMs: Number.POSITIVE_INFINITY };
   const response = await guestAgent.command(domain, JSON.stringify(command), seconds, undefined, options);
   return JSON.parse(response ?? "{}").return;
+}
+
+/** Whether the guest agent did not respond. Since 11.2, libvirt has a second code for a command that it has sent. */
+export function isAgentSilent(error: unknown): error is LibvirtError {
+  return isLibvirtCode(error, "VIR_ERR_AGENT_UNRESPONSIVE", "VIR_ERR_AGENT_COMMAND_TIMEOUT");
+}
+
+/** Whether the guest agent responded with an error. Before 11.2, libvirt has no code for that. */
+export function isAgentRefusal(error: unknown): boolean {
+  if (!(error instanceof LibvirtError)) return false;
+  return (
+    error.code === "VIR_ERR_AGENT_COMMAND_FAILED" || error.message.includes("unable to execute QEMU agent command")
+  );
 }

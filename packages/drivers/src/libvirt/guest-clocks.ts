@@ -9,8 +9,9 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { parseXml, type XmlElement } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
-import { type Connection, type Domain, LibvirtError } from "node-libvirt";
-import { agentChannel, agentCommand } from "./guest-agent.ts";
+import type { Connection, Domain } from "node-libvirt";
+import { agentChannel, agentCommand, isAgentSilent } from "./guest-agent.ts";
+import { isLibvirtCode } from "./libvirt-failure.ts";
 import { childAttribute, rootOf } from "./migration/running-disks.ts";
 
 const concurrency = 4;
@@ -75,7 +76,7 @@ export class GuestClocks {
       try {
         if (!(await advance(connection, domain, signal))) return;
       } catch (error) {
-        if (!(error instanceof LibvirtError) || !isAgentUnresponsive(error)) throw error;
+        if (!isWorthRetrying(error)) throw error;
         await delay(retryMs, undefined, { signal, ref: false });
       }
     }
@@ -93,8 +94,8 @@ async function advance({ domains }: Connection, domain: Domain, signal: AbortSig
   return true;
 }
 
-function isAgentUnresponsive({ code }: LibvirtError): boolean {
-  return ["VIR_ERR_AGENT_UNRESPONSIVE", "VIR_ERR_AGENT_UNSYNCED", "VIR_ERR_OPERATION_TIMEOUT"].includes(code);
+function isWorthRetrying(error: unknown): boolean {
+  return isAgentSilent(error) || isLibvirtCode(error, "VIR_ERR_AGENT_UNSYNCED", "VIR_ERR_OPERATION_TIMEOUT");
 }
 
 /** Requires a connected guest agent, and a definition that gives the guest no independent clock. */
@@ -118,7 +119,7 @@ export async function setClock(libvirt: Connection, domain: Domain): Promise<voi
       await agentCommand(libvirt, domain, { execute: "guest-set-time", arguments: { time: Date.now() * 1e6 } });
       return;
     } catch (error) {
-      if (!(error instanceof LibvirtError && isAgentUnresponsive(error)) || performance.now() > endMs) throw error;
+      if (!isWorthRetrying(error) || performance.now() > endMs) throw error;
     }
   }
 }

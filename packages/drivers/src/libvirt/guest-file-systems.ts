@@ -1,7 +1,7 @@
 /** Freezes a guest's file systems. The guest agent does not say who froze them, so Berth marks its own freeze. */
 import { AgentError } from "@berth/runtime/agent-error";
-import { type Connection, connect, type Domain, LibvirtError } from "node-libvirt";
-import { agentChannel, agentCommand } from "./guest-agent.ts";
+import { type Connection, connect, type Domain } from "node-libvirt";
+import { agentChannel, agentCommand, isAgentRefusal } from "./guest-agent.ts";
 import { LiveMark } from "./live-mark.ts";
 import { rootOf } from "./migration/running-disks.ts";
 
@@ -29,8 +29,7 @@ export class GuestFileSystems {
       await this.#command("guest-fsfreeze-freeze", freezeSeconds);
     } catch (error) {
       // The guest agent has refused, perhaps because another program was faster. After a timeout, it may still freeze.
-      if (error instanceof LibvirtError && error.message.includes("unable to execute QEMU agent command"))
-        await this.#mark.set(false);
+      if (isAgentRefusal(error)) await this.#mark.set(false);
       throw error;
     }
   }

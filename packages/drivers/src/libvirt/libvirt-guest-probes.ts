@@ -3,8 +3,9 @@
  * `guest-clocks.ts`.
  */
 import { readUtf8 } from "@berth/runtime/state/read-file";
-import { type Connection, LibvirtError } from "node-libvirt";
+import type { Connection } from "node-libvirt";
 import type { GuestProbes, GuestSignal, GuestWiring, PingResult } from "../guest-probes.ts";
+import { isAgentSilent } from "./guest-agent.ts";
 import { childAttribute, devicesOf, rootOf } from "./migration/running-disks.ts";
 import { agentInterfaces, arpAddresses, usableAddresses } from "./reported-addresses.ts";
 
@@ -82,7 +83,7 @@ export class LibvirtGuestProbes implements GuestProbes {
       await this.#command(name, "guest-ping");
       return "answered";
     } catch (error) {
-      if (!(error instanceof LibvirtError) || error.code !== "VIR_ERR_AGENT_UNRESPONSIVE") return "unknown";
+      if (!isAgentSilent(error)) return "unknown";
       // libvirt uses the same code when its own end of the channel has failed.
       return error.message.includes("due to an error") ? "unknown" : "silent";
     }

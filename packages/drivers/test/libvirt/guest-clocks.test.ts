@@ -1,6 +1,6 @@
-import type { Connection, Domain } from "node-libvirt";
+import { type Connection, type Domain, LibvirtError } from "node-libvirt";
 import { expect, test, vi } from "vitest";
-import { GuestClocks } from "../../src/libvirt/guest-clocks.ts";
+import { GuestClocks, setClock } from "../../src/libvirt/guest-clocks.ts";
 
 const guestXml = (state: string, offset = "utc") =>
   `<domain><clock offset='${offset}'/><devices><channel><target name='org.qemu.guest_agent.0' state='${state}'/></channel></devices></domain>`;
@@ -59,4 +59,15 @@ test("hung guest agents occupy at most four libvirt workers, and a guest that wa
   expect(seen.asked).toEqual([..."abcd"]);
   gate.resolve();
   await vi.waitFor(() => expect(seen.asked.toSorted()).toEqual([..."aabcdef"]));
+});
+
+test.each([
+  ["VIR_ERR_AGENT_UNRESPONSIVE", true],
+  ["VIR_ERR_AGENT_COMMAND_TIMEOUT", true],
+  ["VIR_ERR_AGENT_COMMAND_FAILED", false],
+])("after %s, setting a clock is tried again: %s", async (code, isRepeated) => {
+  const command = vi.fn().mockRejectedValueOnce(new LibvirtError(code, "")).mockResolvedValue("{}");
+  const libvirt = { domains: { xml: async () => guestXml("connected") }, guestAgent: { command } };
+  const [result] = await Promise.allSettled([setClock(libvirt as unknown as Connection, {} as Domain)]);
+  expect(result.status === "fulfilled").toBe(isRepeated);
 });

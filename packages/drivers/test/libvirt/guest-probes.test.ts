@@ -35,6 +35,8 @@ test("reads the resolved ARP entries of the guest's own interfaces", () => {
 test.each([
   ["VIR_ERR_AGENT_UNRESPONSIVE", "Guest agent not available for now", "silent"],
   ["VIR_ERR_AGENT_UNRESPONSIVE", "QEMU guest agent is not available due to an error", "unknown"],
+  ["VIR_ERR_AGENT_COMMAND_TIMEOUT", "guest agent didn't respond to command within '5' seconds", "silent"],
+  ["VIR_ERR_AGENT_COMMAND_FAILED", "unable to execute QEMU agent command 'guest-ping'", "unknown"],
   ["VIR_ERR_OPERATION_TIMEOUT", "cannot acquire state change lock", "unknown"],
   ["VIR_ERR_OPERATION_INVALID", "domain is not running", "unknown"],
   ["CONNECTION_LOST", "the daemon is gone", "unknown"],
