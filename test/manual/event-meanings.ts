@@ -40,7 +40,7 @@ export const eventMeanings: Readonly<Record<string, Readonly<Record<string, stri
     GUEST_MOVED: "The guest migrated away from this host.",
     IDENTITY_TAKEN: "Another guest has claimed this guest's UUID, disk or thin pool.",
     MOVED: "The guest migrated to this host.",
-    MOVE_BOOTS: "The guest moves by a restart.",
+    MOVE_BOOTS: "The guest moves by a restart, or shuts down because no other host can run it.",
     MOVE_CANCELLED: "The migration was canceled.",
     MOVE_CLEANUP_FAILED: "The guest has moved, but its former host could not clean up.",
     MOVE_FAILED: "The guest could not move.",

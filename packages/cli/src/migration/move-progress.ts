@@ -91,6 +91,7 @@ export class MoveProgress {
 function endText(item: MoveItem): string | undefined {
   const { guest, to, phase, reason } = item;
   if (phase === "arrived") return `${guest} migrated live to ${to}. ${moveDetails(item)}`.trimEnd();
-  if (phase === "boot") return `${guest} was shut down, to restart on ${to ?? "another host"}.`;
+  if (phase === "boot")
+    return `${guest} was shut down, ${to === null ? "and stays off until a host can run it" : `to restart on ${to}`}.`;
   return phase === "failed" ? `The move of ${guest} failed: ${reason}` : undefined;
 }

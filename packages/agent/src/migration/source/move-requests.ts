@@ -12,6 +12,8 @@ export interface MoveRequest {
   readonly drain: boolean;
   /** The operator accepts that the guest is shut down although no other host can start it. */
   readonly anyway: boolean;
+  /** No other host can start the guest, so it is shut down without an attempt to migrate it. */
+  readonly isStranded?: boolean;
   /** Deadline on the boot-time clock, after which the guest is restarted elsewhere instead of migrated live. */
   readonly bootAtMs: number;
 }
@@ -43,7 +45,7 @@ export class MoveRequests {
     for (const { guest, to, boots } of moves) {
       const isStranded = anyway && boots && to === undefined;
       const seconds = isStranded ? 0 : (bootAfter ?? Number.POSITIVE_INFINITY);
-      this.#requests.set(guest, { tuning, boots, drain, anyway, bootAtMs: nowMs + 1000 * seconds });
+      this.#requests.set(guest, { tuning, boots, drain, anyway, isStranded, bootAtMs: nowMs + 1000 * seconds });
       if (board.inProgress(guest) !== undefined) continue;
       board.begin(guest, to, boots ? "boot" : "waiting");
       if (seconds !== 0) this.#submit({ kind: "move", guest, boots, ...(to !== undefined && { to }) });
@@ -91,7 +93,7 @@ export class MoveRequests {
 
   tick(): void {
     const { ownership, board, eventLog, clock } = this.#context;
-    for (const [guest, { bootAtMs, drain, anyway }] of this.#requests) {
+    for (const [guest, { bootAtMs, drain, anyway, isStranded }] of this.#requests) {
       const held = whyHeld(this.#context, guest);
       if (ownership.guest(guest)?.owned !== true) {
         this.#requests.delete(guest);
@@ -101,8 +103,11 @@ export class MoveRequests {
         if (!drain) this.failed(guest, held);
       } else if (clock.now().bootMs >= bootAtMs) {
         this.#requests.delete(guest);
-        const [reason, to] = ["the live migration timed out", board.get(guest)?.to ?? undefined];
-        eventLog.write({ level: "info", code: "MOVE_BOOTS", guest, text: `${guest} restarts: ${reason}` });
+        const to = board.get(guest)?.to ?? undefined;
+        const [verb, reason] = isStranded
+          ? ["shuts down", "no other host can run it"]
+          : ["restarts", "the live migration timed out"];
+        eventLog.write({ level: "info", code: "MOVE_BOOTS", guest, text: `${guest} ${verb}: ${reason}` });
         board.change(guest, { phase: "boot", reason });
         const limit = anyway ? { mayStrand: true as const } : drain && { byDrain: true as const };
         this.#submit({ kind: "release", guest, ...(to !== undefined && { to }), ...limit });
