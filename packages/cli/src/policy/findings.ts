@@ -34,8 +34,7 @@ function readSources(diagnostics: readonly Diagnostic[]): ReadonlyMap<string, st
   return texts;
 }
 
-/** Prints the diagnostics on stderr. @throws CliError POLICY_INVALID, because an invalid policy is never applied */
-export async function refuseErrors(
+export async function noteDiagnostics(
   diagnostics: readonly Diagnostic[],
   sources: ReadonlyMap<string, string> | undefined,
   session: Session,
@@ -43,6 +42,16 @@ export async function refuseErrors(
 ): Promise<void> {
   const printed = diagnostics.filter(({ severity }) => severity !== "info" || minSeverity === "info");
   if (printed.length > 0) session.note((await renderDiagnostics(printed, sources)).trimEnd());
+}
+
+/** Prints the diagnostics on stderr. @throws CliError POLICY_INVALID, because an invalid policy is never applied */
+export async function refuseErrors(
+  diagnostics: readonly Diagnostic[],
+  sources: ReadonlyMap<string, string> | undefined,
+  session: Session,
+  minSeverity: "info" | "warning" = "warning",
+): Promise<void> {
+  await noteDiagnostics(diagnostics, sources, session, minSeverity);
   // An error that is confined to one promise (`harms`) fails only that promise.
   const errors = countOf(
     diagnostics.filter(({ harms }) => harms === undefined),

@@ -34,5 +34,5 @@ export async function loadAndPack(path: string | undefined, options: FleetOption
   session.note(`${basename(entry)}: ${formatCount(load.promises.length, "promise")} here.`);
   const requireSame = (stateDir: string) =>
     requireSameUnpacked(content, { entry, load, memo }, { ...config, stateDir });
-  return { content, entry, requireSame };
+  return { content, entry, load, requireSame };
 }

@@ -10,9 +10,11 @@ import { readDaemonConfig } from "../core/host-config.ts";
 import { requesterName } from "../core/operation.ts";
 import type { Session } from "../core/session.ts";
 import { stateDirOf } from "../membership/fleet-options.ts";
+import { noteDiagnostics } from "./findings.ts";
 import { lostUpdates, noteUndone, policyChanges } from "./lost-updates.ts";
 import { loadAndPack } from "./pack.ts";
 import { readBase, sourceOf, writeBase } from "./policy-base.ts";
+import { promiseFindings } from "./promise-findings.ts";
 import { showPush } from "./push-preview.ts";
 import { withSettledDisks } from "./settled-disks.ts";
 import { findSigner, type Invocation, reportPush, type SignOptions, sign } from "./sign.ts";
@@ -41,10 +43,12 @@ export async function pushFiles(
   session: Session,
 ): Promise<void> {
   const { act, options } = invocation;
-  const { config } = await readDaemonConfig(options, session);
+  const { config, ...host } = await readDaemonConfig(options, session);
   const { stateDir } = config;
   await requireHost(options.first, stateDir);
-  const { content, entry, requireSame } = await loadAndPack(path, options, session);
+  const { content, entry, load, requireSame } = await loadAndPack(path, options, session);
+  // These findings depend on the host, so each host decides for itself whether it refuses the policy.
+  await noteDiagnostics(await promiseFindings(load, { ...host, config }), load.sources, session);
   const newest = newestDocument(stateDir);
   const found = readBase(dirname(entry));
   const base = found?.fleet === newest?.fleet ? found : undefined;

@@ -106,6 +106,18 @@ describe("the preview of a push", () => {
     expect(await effectsOf(changes)).toEqual(effects);
   });
 
+  it.each([" --dry-run", ""])("warns of two guests with one MAC address, with the options '%s'", async (options) => {
+    const nic = "<interface type='bridge'><source bridge='br0'/><mac address='52:54:00:00:00:07'/></interface>";
+    const twin = (name: string) =>
+      promise(name, "running", "any", `environment_type => "test", environment_resources => twin("${name}")`);
+    const xml = `<domain type='test'><name>$(name)</name><memory>1024</memory><os><type>hvm</type></os><devices>${nic}</devices></domain>`;
+    const body = `body environment_resources twin(name) { env_spec => "${xml}"; }`;
+    const site = write("site.cf", policy({ one: twin("one"), two: twin("two") }) + body);
+    const { exitCode, stderr } = await berth(`push ${site}${options}`, "unattended");
+    expect(stderr).toContain("two and one are promised with the same MAC address, 52:54:00:00:00:07");
+    expect(exitCode).toBe(0);
+  });
+
   it("lists only the trial host's guests", async () => {
     const down = { web1: promise("web1", "down"), web2: promise("web2", "down") };
     expect(await effectsOf(down, " --first h1")).toEqual(["stop web1 h1"]);
