@@ -1,6 +1,7 @@
 /** The seed's content is in the definition's metadata, so any host that has the definition can build the seed. */
 import type { CloudLogin } from "@berth/model";
 import { guestDisks } from "./guest-disks.ts";
+import { macChangeHook } from "./mac-change-hook.ts";
 import { childNamed, childrenNamed, descend, newElement, textOf, type XmlElement } from "./xml-tree.ts";
 
 /** Local to each host, whatever storage is shared, and writable under the agent's systemd unit. */
@@ -55,10 +56,20 @@ export function staticAddressesElement({ ip }: CloudLogin): XmlElement | undefin
   ]);
 }
 
+/** The MAC address of the interface that cloud-init configures, if the guest has a seed. */
+export function seededMac(domain: XmlElement): string | undefined {
+  const mac = descend(domain, "devices", "interface", "mac")?.attributes.get("address")?.toLowerCase();
+  return seedPathOf(domain) !== undefined && /^[0-9a-f:]+$/.test(mac ?? "") ? mac : undefined;
+}
+
+function seedPathOf(domain: XmlElement): string | undefined {
+  return guestDisks(domain).find(({ place }) => isSeedPath(place))?.place;
+}
+
 /** Uses version 1 of cloud-init's format, which it translates for every distribution. */
 function networkConfig(domain: XmlElement): string | undefined {
   const stated = descend(domain, "metadata", staticAddressesName);
-  const mac = descend(domain, "devices", "interface", "mac")?.attributes.get("address");
+  const mac = seededMac(domain);
   if (stated === undefined || mac === undefined) return undefined;
   const values = (name: string) => childrenNamed(stated, name).map(textOf);
   const [addresses, dns] = [values("ip:address"), values("ip:dns")];
@@ -87,6 +98,8 @@ udevadm control --reload
 udevadm trigger --action=add --subsystem-match=cpu --subsystem-match=memory
 `;
 
+const bootHook = (filename: string, content: string) => ({ type: "text/cloud-boothook", filename, content });
+
 export interface CloudSeed {
   /** The operator's own user data in base64, which replaces the file `user-data`. */
   readonly ownUserData?: string;
@@ -96,7 +109,7 @@ export interface CloudSeed {
 }
 
 export function cloudSeedOf(domain: XmlElement): CloudSeed | undefined {
-  const path = guestDisks(domain).find(({ place }) => isSeedPath(place))?.place;
+  const path = seedPathOf(domain);
   if (path === undefined) return undefined;
   const text = (element: XmlElement | undefined) => element && textOf(element);
   const name = text(descend(domain, "metadata", "berth:guest", "berth:hostname")) ?? text(childNamed(domain, "name"));
@@ -111,14 +124,14 @@ export function cloudSeedOf(domain: XmlElement): CloudSeed | undefined {
     ...(network !== undefined && { "network-config": network }),
   };
   const setup = descend(domain, "metadata", setupName);
-  if (setup === undefined) return { path, files };
+  const mac = seededMac(domain);
+  if (setup === undefined && mac === undefined) return { path, files };
   // Berth's own settings are vendor data, which the operator's user data overrides key by key.
-  const ownUserData = textOf(setup);
+  const ownUserData = text(setup) ?? "";
   const parts = [
     ...(ownUserData === "" ? [] : [{ type: "text/cloud-config", content: login }]),
-    ...(setup.attributes.has("hotplug")
-      ? [{ type: "text/cloud-boothook", filename: "berth-hotplug", content: hotplugHook }]
-      : []),
+    ...(setup?.attributes.has("hotplug") ? [bootHook("berth-hotplug", hotplugHook)] : []),
+    ...(mac === undefined ? [] : [bootHook("berth-mac-change", macChangeHook(mac))]),
   ];
   const vendorData = `#cloud-config-archive\n${JSON.stringify(parts)}\n`;
   return { path, files: { ...files, "vendor-data": vendorData }, ...(ownUserData !== "" && { ownUserData }) };

@@ -12,6 +12,8 @@ import {
   type Difference,
   type DomainSize,
   descend,
+  deviceKey,
+  devicesIn,
   domainSize,
   elementsOf,
   ioThreads,
@@ -19,6 +21,7 @@ import {
   newElement,
   type PartChange,
   parseXml,
+  seededMac,
   sizeKib,
   textOf,
   writeXml,
@@ -77,6 +80,8 @@ function isGeneratedAtStart({ path, wanted }: Difference): boolean {
 function callFor({ differences }: LiveChange, wanted: XmlElement, now: XmlElement): GuestCall | string {
   if (differences.every(isGeneratedAtStart)) return "met";
   const [first] = differences;
+  if (first?.part !== undefined && replacesSeededInterface(first.part, wanted, now))
+    return "cloud-init gives the guest's addresses to another interface only at a start";
   if (first?.part !== undefined) return partCall(first.part, differences, now);
   const path = first?.path ?? "";
   if (isOnlyCell(path, wanted)) return "met";
@@ -90,6 +95,14 @@ function callFor({ differences }: LiveChange, wanted: XmlElement, now: XmlElemen
     default:
       return path.startsWith("iothreadids") ? iothreadsCall(ioThreads(wanted), ioThreads(now)) : nextBoot;
   }
+}
+
+/** Whether the change is one half of replacing the interface that cloud-init has configured. */
+function replacesSeededInterface({ element }: PartChange, wanted: XmlElement, now: XmlElement): boolean {
+  const [next, present] = [seededMac(wanted), seededMac(now)];
+  if (element.name !== "interface" || next === undefined || present === undefined) return false;
+  const has = (domain: XmlElement, mac: string) => devicesIn(domain).some((device) => deviceKey(device) === mac);
+  return !has(now, next) && !has(wanted, present) && [next, present].includes(deviceKey(element));
 }
 
 function partCall({ call, how, element }: PartChange, differences: readonly Difference[], now: XmlElement) {
