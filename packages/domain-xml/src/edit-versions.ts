@@ -10,7 +10,7 @@ export interface Difference {
   readonly part?: PartChange;
 }
 
-/** A live change of one part of a running guest or network, such as a device, a title or a DHCP entry. */
+/** A live change of one part of a running guest, such as a device or a title. */
 export interface PartChange {
   readonly call: LiveCall;
   readonly how: "attach" | "detach" | "update";

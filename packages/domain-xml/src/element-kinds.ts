@@ -8,14 +8,13 @@ import { isSameAttribute, isSameText, type ValueForm } from "./value-forms.ts";
 import { attributeOf, childNamed, elementsOf, textOf, withoutChildren, type XmlElement } from "./xml-tree.ts";
 
 /**
- * The libvirt call that adds, removes or changes an element while the guest or network runs:
+ * The libvirt call that adds, removes or changes an element while the guest runs:
  * - `device`: attach, detach and update device.
  * - `title`, `description`, `note`: set metadata.
  * - `vcpus`, `memory`: set vCPUs and memory.
  * - `iothreads`: add and delete I/O threads.
  * - `pin-*`: pin a thread to host CPUs.
  * - `cpu-limit`, `memory-limits`: set scheduler and memory parameters.
- * - The others are network sections, named as in virsh.
  */
 export type LiveCall =
   | "device"
@@ -29,10 +28,7 @@ export type LiveCall =
   | "pin-emulator"
   | "pin-iothread"
   | "cpu-limit"
-  | "memory-limits"
-  | NetworkSection;
-
-export type NetworkSection = "ip-dhcp-host" | "ip-dhcp-range" | "dns-host" | "dns-txt" | "dns-srv" | "portgroup";
+  | "memory-limits";
 
 export interface ElementKind {
   /** Returns the key that identifies an element, or `undefined` if it has none. @default no element has a key */
@@ -146,24 +142,24 @@ const elementKinds: Readonly<Record<string, ElementKind>> = {
   "network/forward": { complete: true },
   "network/domain": { complete: true },
   "network/dns": { complete: true },
-  "network/dns/host": { key: by("ip"), complete: true, live: "dns-host" },
+  "network/dns/host": { key: by("ip"), complete: true },
   "network/dns/host/hostname": { complete: true },
-  "network/dns/srv": { complete: true, live: "dns-srv" },
-  "network/dns/txt": { complete: true, live: "dns-txt" },
+  "network/dns/srv": { complete: true },
+  "network/dns/txt": { complete: true },
   "network/dns/forwarder": { complete: true },
   "network/forward/nat/address": {},
+  "network/forward/interface": { unit: "list" },
   "network/ip": { key: byAddress, rekeys: true, sort: "family", complete: true },
   "network/ip/tftp": { complete: true },
   "network/ip/dhcp": { complete: true },
-  "network/ip/dhcp/range": { key: by("start"), complete: true, live: "ip-dhcp-range" },
+  "network/ip/dhcp/range": { key: by("start"), complete: true },
   "network/ip/dhcp/host": {
     key: (host) => attributeOf(host, "mac")?.toLowerCase() ?? attributeOf(host, "ip"),
     complete: true,
-    live: "ip-dhcp-host",
   },
   "network/ip/dhcp/bootp": { complete: true },
   "network/route": { key: byAddress, complete: true },
-  "network/portgroup": { key: by("name"), complete: true, live: "portgroup" },
+  "network/portgroup": { key: by("name"), complete: true },
   "network/bandwidth": { complete: true },
   "network/mtu": { complete: true },
   "network/vlan": { complete: true },

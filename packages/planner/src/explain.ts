@@ -6,6 +6,7 @@ export function explainPlan(item: PromisePlan): readonly string[] {
   const kind = promise.kind === "guest" ? "guest" : "network";
   const lines = [`${kind} ${promise.name}: ${promise.state} promised; here ${item.here}; now ${item.from}`];
   if (item.failure !== undefined) return [...lines, `  failed: ${item.failure.message}`];
+  if (item.unmet !== undefined) lines.push(`  failed: ${item.unmet.message}`);
   if (item.steps.length === 0) lines.push("  nothing to do");
   for (const step of item.steps) lines.push(`  ${describeStep(step)}: ${step.reason} [${step.tag}]`);
   if (item.steps.length > 0) lines.push(`  then ${endState(item)}`);

@@ -4,6 +4,8 @@
  *
  * An active network is never restarted for a difference, because its guests would lose it until they are restarted
  * themselves. The definition is changed, and the change takes effect at the network's next start.
+ * Entries that can change live do so before the definition, so a failure or a crash leaves the same difference to the
+ * next convergence run.
  *
  * A UUID in policy names one host's copy of a network; every host's `default` has its own UUID. Such a promise also
  * starts and configures other hosts' networks of that name, but never stops or deletes them.
@@ -69,6 +71,7 @@ interface NetworkWork {
   readonly pending: readonly PendingChange[];
   readonly inForce?: string;
   readonly failure?: PlanFailure;
+  readonly unmet?: PlanFailure;
 }
 
 /** Plans one network. Never throws: a network that cannot be planned gets a failure and no steps. */
@@ -87,7 +90,8 @@ export function planNetwork(intent: NetworkIntent, context: NetworkContext): Pro
     pending: work.pending,
     ...(work.inForce === undefined ? {} : { inForce: work.inForce }),
     ...(work.failure === undefined ? {} : { failure: work.failure }),
-    outcomeWithoutSteps: work.failure === undefined ? "kept" : "failed",
+    ...(work.unmet === undefined ? {} : { unmet: work.unmet }),
+    outcomeWithoutSteps: (work.failure ?? work.unmet) === undefined ? "kept" : "failed",
     warnings: [],
   };
 }
@@ -147,7 +151,7 @@ function newNetwork(intent: NetworkIntent): NetworkWork {
 }
 
 function activeNetwork(intent: NetworkIntent, network: ObservedNetwork, context: NetworkContext): NetworkWork {
-  const compared = comparesNetwork(intent) ? compare(intent.promise, network.uuid, context) : undefined;
+  const compared = comparesNetwork(intent) ? compare(intent.promise, network, context) : undefined;
   if (compared !== undefined && "code" in compared) return failed(compared);
   const { name } = network;
   const steps: NetworkStep[] = [];
@@ -163,8 +167,8 @@ function activeNetwork(intent: NetworkIntent, network: ObservedNetwork, context:
   if (!network.active) steps.push(start(name));
   if (compared === undefined) return { steps, pending: [] };
   return {
-    steps: [...steps, ...compared.running.steps],
-    pending: compared.running.pending,
+    ...compared.running,
+    steps: [...compared.running.steps, ...steps],
     inForce: statedText(intent.promise),
   };
 }
@@ -225,7 +229,11 @@ interface NetworkComparison {
   readonly running: NetworkRunningWork;
 }
 
-function compare(promise: NetworkPromise, uuid: string, context: NetworkContext): NetworkComparison | PlanFailure {
+function compare(
+  promise: NetworkPromise,
+  network: ObservedNetwork,
+  context: NetworkContext,
+): NetworkComparison | PlanFailure {
   const { name } = promise;
   const { xml, cache } = context;
   const inactive = xml.networks.inactive.get(name);
@@ -233,7 +241,7 @@ function compare(promise: NetworkPromise, uuid: string, context: NetworkContext)
   const active = xml.networks.active.get(name) ?? "";
   const applied = xml.definitions?.networks.applied.get(name);
   const reading = xml.definitions?.networks.readings.get(name);
-  const compute = () => compareDefinitions(promise, uuid, { inactive, active, applied, reading });
+  const compute = () => compareDefinitions(promise, network, { inactive, active, applied, reading });
   const texts = [
     promise.resources.spec?.problem ?? statedText(promise),
     inactive,
@@ -253,7 +261,7 @@ interface NetworkDefinitions {
 
 function compareDefinitions(
   promise: NetworkPromise,
-  uuid: string,
+  { uuid, alwaysActive }: ObservedNetwork,
   texts: NetworkDefinitions,
 ): NetworkComparison | PlanFailure {
   const { inactive, active, applied, reading } = texts;
@@ -273,11 +281,11 @@ function compareDefinitions(
   const last = lastSettled(stated, inactive, mergedXml, applied);
   const from = applied?.running?.definition ?? last;
   const to = mergedXml || inactive;
-  const tried = applied?.running?.tried ?? {};
+  // A vSphere switch has only one definition, which takes effect at once.
   const running =
-    active === "" || (from === to && last === to)
+    active === "" || active === to || alwaysActive === true
       ? { steps: [], pending: [] }
-      : networkRunningWork({ network: promise.name, from, last, to, active, tried });
+      : networkRunningWork({ network: promise.name, from, last, to, active, stated: wanted });
   return { differences: edit.differences, mergedXml, running };
 }
 

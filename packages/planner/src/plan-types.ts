@@ -125,6 +125,7 @@ export interface PlanFailure {
  * - `CAPABILITIES_UNUSABLE`: the host's capabilities offer no suitable guest type.
  * - `DISK_MISSING`: the guest may have run with a disk that is missing here.
  * - `NETWORK_CANNOT_BE_SUSPENDED`: a network is promised to be suspended.
+ * - `NETWORK_NEEDS_RESTART`: libvirt cannot give an active network the entries that are promised.
  * - `STATE_UNKNOWN`: the hypervisor cannot determine the guest's state.
  */
 export type PlanFailureCode =
@@ -139,6 +140,7 @@ export type PlanFailureCode =
   | "CAPABILITIES_UNUSABLE"
   | "DISK_MISSING"
   | "STATE_UNKNOWN"
+  | "NETWORK_NEEDS_RESTART"
   | "NETWORK_CANNOT_BE_SUSPENDED";
 
 /** The plan for one promise. It is printed as JSON, so its field names are fixed. */
@@ -160,6 +162,8 @@ export interface PromisePlan {
   /** The policy's definition that is in effect once the steps are done. It is recorded with the resulting XML. */
   readonly inForce?: string;
   readonly failure?: PlanFailure;
+  /** Why the promise fails even if all its steps succeed. */
+  readonly unmet?: PlanFailure;
   /** The outcome to report if `steps` is empty. */
   readonly outcomeWithoutSteps: Extract<Outcome, "kept" | "failed">;
   readonly warnings: readonly string[];

@@ -96,7 +96,11 @@ export type NetworkStep = StepBase & { readonly network: string } & (
         readonly kind: "update-network";
         readonly how: "attach" | "detach" | "update";
         readonly section: NetworkSection;
+        /** Which `<ip>` of the active network has the DHCP entry, counted from 0. */
+        readonly parentIndex?: number;
         readonly xml: string;
+        /** The call that takes the change back, if the promise's other entries or its definition cannot follow. */
+        readonly undo?: { readonly how: "attach" | "detach" | "update"; readonly xml: string };
       }
     | { readonly kind: "undefine-network" }
     | { readonly kind: "set-network-autostart"; readonly autostart: boolean }

@@ -1,3 +1,4 @@
+import { parseXml } from "@berth/domain-xml";
 import type { EnvironmentState, Ownership } from "@berth/model";
 import { checkPlan, type PromisePlan } from "@berth/planner";
 import { describe, expect, test } from "vitest";
@@ -134,6 +135,20 @@ describe("a network", () => {
     test("stops despite connected guests if it is promised to be down", () => {
       expect(steps(planned("down", used, holds))).toBe("stop");
     });
+  });
+
+  test("keeps its forward interfaces while guests use one that is to go, and its promise is not met", () => {
+    const lan = (dev: string) =>
+      `<network><name>n</name><forward mode='bridge'><interface dev='${dev}'/></forward></network>`;
+    const model = new LibvirtModel();
+    const used = parseXml(lan("eth0").replace("'eth0'", "'eth0' connections='1'"));
+    model.defineNetwork("n", lan("eth0")).active = used.ok ? used.root : undefined;
+    const [item] = planPass(model, {
+      promises: [network("n", { resources: spec(lan("eth1")) })],
+      ownership: new Map(),
+    }).items;
+    expect(steps(item)).toBe("define, auto-on");
+    expect(item?.unmet?.message).toContain("guests use <interface dev='eth0'");
   });
 
   test("that is inactive is changed immediately", () => {

@@ -5,6 +5,7 @@ import {
   appliedAfter,
   type DefinitionRecords,
   type PromisePlan,
+  type Step,
   withSync,
 } from "@berth/planner";
 import type { AppliedDefinitions } from "../guests/definitions/applied-definitions.ts";
@@ -90,7 +91,8 @@ function isSettled(item: PromisePlan, { results, redacted }: AppliedRequest): bo
   if (item.inForce === undefined || item.withheld !== undefined || item.failure !== undefined) return false;
   if (redacted.has(item.promise.name) || (item.steps.length > 0 && result === undefined)) return false;
   const done = new Set(result?.steps.flatMap(({ step, result: end }) => (end === "done" ? [step] : [])));
-  return item.steps.every((step) => !step.kind.startsWith("define-") || done.has(step));
+  const mustBeDone = ({ kind }: Step) => kind.startsWith("define-") || kind === "update-network";
+  return item.steps.every((step) => !mustBeDone(step) || done.has(step));
 }
 
 function isDefined(item: PromisePlan, { results }: AppliedRequest): boolean {

@@ -108,7 +108,7 @@ async function performItem(
     if (step.asks !== undefined && report.error !== undefined) {
       const why = report.error.message;
       asked[step.asks] = why;
-      waiting.push({ what: step.reason, why, tag: "network" in step ? "network cut" : "next boot" });
+      waiting.push({ what: step.reason, why, tag: "next boot" });
       continue;
     }
     if (report.error?.code === "CHANGE_WAITS") {
@@ -126,7 +126,30 @@ async function performItem(
     failure = report.error;
     interrupted ||= report.result === "not-run";
   }
+  const remnant = await undoUpdates(steps, hypervisor);
+  if (failure !== undefined && remnant !== undefined)
+    failure = { ...failure, message: `${failure.message}; an earlier change could not be undone: ${remnant.message}` };
   return { steps, asked, waiting, ...(failure !== undefined && { failure }), interrupted };
+}
+
+/**
+ * Takes back the live changes of a network if they or its definition were not completed, because one half of a change
+ * can leave a guest without its address.
+ *
+ * @returns the first error that leaves a change in place
+ */
+async function undoUpdates(reports: readonly StepReport[], hypervisor: Hypervisor): Promise<FailureReport | undefined> {
+  const change = reports.filter(({ step }) => step.kind === "update-network" || step.kind === "define-network");
+  if (change.every(({ result }) => result === "done")) return undefined;
+  let remnant: FailureReport | undefined;
+  for (const { step, result, error } of change.toReversed()) {
+    // libvirt keeps an entry that it has accepted, even if dnsmasq or the firewall then fails.
+    const isUnchanged = result === "not-run" || error?.code === "OPERATION_INVALID" || error?.code === "XML_INVALID";
+    if (step.kind !== "update-network" || step.undo === undefined || isUnchanged) continue;
+    const failure = await hypervisor.perform({ ...step, ...step.undo }).then(() => undefined, failureOf);
+    if (result === "done") remnant ??= failure;
+  }
+  return remnant;
 }
 
 async function performStep(

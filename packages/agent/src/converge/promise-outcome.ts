@@ -71,6 +71,9 @@ function classify(
     return { outcome: "denied", reason: message, failure: { code: violation.code, message } };
   }
   if (item.failure !== undefined) return { outcome: "failed", reason: item.failure.message, failure: item.failure };
+  const { unmet } = item;
+  if (unmet !== undefined && result?.failure === undefined)
+    return { outcome: "failed", reason: unmet.message, failure: unmet };
   if (item.steps.length === 0) return { outcome: item.outcomeWithoutSteps, reason: "" };
   if (item.withheld !== undefined) {
     return {

@@ -2,17 +2,23 @@ import {
   attributeOf,
   childNamed,
   elementsOf,
+  entryFor,
+  entryKey,
   ioThreads,
-  type NetworkSection,
+  isModificationOf,
+  networkEntries,
   newElement,
   pairChildren,
   parseXml,
+  selects,
   withChild,
+  withEntry,
   withoutChildren,
+  withoutEntries,
   writeXml,
   type XmlElement,
 } from "@berth/domain-xml";
-import type { DomainStep } from "@berth/planner";
+import type { DomainStep, NetworkStep } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 
 export type EmbeddedLiveStep = Extract<
@@ -81,26 +87,16 @@ function withLimits(root: XmlElement, { of, limits }: Extract<DomainStep, { kind
   return withChild(root, tuning);
 }
 
-const sectionPaths: Readonly<Record<NetworkSection, readonly string[]>> = {
-  "ip-dhcp-host": ["ip", "dhcp"],
-  "ip-dhcp-range": ["ip", "dhcp"],
-  "dns-host": ["dns"],
-  "dns-txt": ["dns"],
-  "dns-srv": ["dns"],
-  portgroup: [],
-};
-
-export function changedNetwork(
-  xml: string,
-  how: "attach" | "detach" | "update",
-  section: NetworkSection,
-  entry: string,
-): string {
-  const change = (path: string, element: XmlElement, [next, ...rest]: readonly string[]): XmlElement => {
-    if (next === undefined) return withPart(path, element, how, rootOf(entry));
-    return withChild(element, change(`${path}/${next}`, childNamed(element, next) ?? newElement(next), rest));
-  };
-  return writeXml(change("network", rootOf(xml), sectionPaths[section]));
+export function changedNetwork(xml: string, step: Extract<NetworkStep, { kind: "update-network" }>): string {
+  const { how, section, parentIndex } = step;
+  const network = rootOf(xml);
+  const entry = entryFor(network, section, rootOf(step.xml), parentIndex);
+  const isOld = how === "detach" ? selects : isModificationOf;
+  const old = networkEntries(network).filter(
+    (other) => entryKey(other) === entryKey(entry) || (how !== "attach" && isOld(entry, other)),
+  );
+  const rest = withoutEntries(network, old.slice(0, 1));
+  return writeXml(how === "detach" ? rest : withEntry(rest, section, entry.element, parentIndex));
 }
 
 function withPart(path: string, list: XmlElement, how: "attach" | "detach" | "update", part: XmlElement): XmlElement {

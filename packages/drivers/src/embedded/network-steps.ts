@@ -34,7 +34,7 @@ function applyToExisting(
     }
     case "update-network":
       if (network.activeXml === undefined) throw new AgentError("OPERATION_INVALID", "the network is not active");
-      return { ...network, activeXml: changedNetwork(network.activeXml, step.how, step.section, step.xml) };
+      return { ...network, activeXml: changedNetwork(network.activeXml, step) };
     case "undefine-network": {
       const { inactiveXml: _, ...rest } = network;
       return rest.activeXml === undefined ? undefined : { ...rest, autostart: false };

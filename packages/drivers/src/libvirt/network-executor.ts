@@ -1,7 +1,11 @@
+import { entryFor, entryKey, networkEntries, selects } from "@berth/domain-xml";
 import type { NetworkStep } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Connection, Network } from "node-libvirt";
 import { isDaemonError, isLibvirtCode } from "./libvirt-failure.ts";
+import { rootOf } from "./migration/running-disks.ts";
+
+type UpdateStep = Extract<NetworkStep, { kind: "update-network" }>;
 
 export async function performNetworkStep(connection: Connection, step: NetworkStep): Promise<void> {
   const { networks } = connection;
@@ -17,10 +21,8 @@ export async function performNetworkStep(connection: Connection, step: NetworkSt
       return unlessAlready(connection, network, true, () => networks.create(network));
     case "stop-network":
       return unlessAlready(connection, network, false, () => networks.destroy(network));
-    case "update-network": {
-      const { section, xml } = step;
-      return networks.update(network, updateCommands[step.how], section, -1, xml, { live: true });
-    }
+    case "update-network":
+      return update(connection, network, step);
     case "undefine-network":
       // A transient network has no definition; it disappears when it stops.
       if (await networks.isPersistent(network)) await networks.undefine(network);
@@ -31,6 +33,23 @@ export async function performNetworkStep(connection: Connection, step: NetworkSt
 }
 
 const updateCommands = { attach: "add-last", detach: "delete", update: "modify" } as const;
+
+/** A refusal is no failure if its result already holds, as when a guest's start has made the same change. */
+async function update({ networks }: Connection, network: Network, step: UpdateStep): Promise<void> {
+  const { how, section, parentIndex = -1, xml } = step;
+  try {
+    await networks.update(network, updateCommands[how], section, parentIndex, xml, { live: true });
+  } catch (error) {
+    if (!isLibvirtCode(error, "VIR_ERR_OPERATION_INVALID")) throw error;
+    const active = rootOf(await networks.xml(network));
+    const entry = entryFor(active, section, rootOf(xml), step.parentIndex);
+    const holds =
+      how === "detach"
+        ? !networkEntries(active).some((other) => selects(entry, other))
+        : networkEntries(active).some((other) => entryKey(other) === entryKey(entry));
+    if (!holds) throw error;
+  }
+}
 
 /** Checks for a transient network first, because the test driver would accept the call and ignore it. */
 async function setAutostart({ networks }: Connection, network: Network, autostart: boolean): Promise<void> {
