@@ -76,15 +76,28 @@ stop_stray_dead_man() {
   done
 }
 
+# Guests that are off, or in no fleet, do not prevent a removal, but must be able to start afterward.
+hand_guests_to_libvirt() {
+  is_in_fleet || grep -qs /run/libvirt/berth/seeds/ /etc/libvirt/qemu/*.xml || return 0
+  [ -x "$current/packages/cli/bin/berth.js" ] || return 0
+  status=0
+  notes=$("$current/packages/cli/bin/berth.js" fleet leave --prepare 2>&1) || status=$?
+  # 6: the fleet has other hosts, so the hook of an earlier fleet must not activate a volume here.
+  if [ $status = 6 ]; then
+    for driver in $drivers; do remove "/etc/libvirt/hooks/$driver.d/60-guest-storage"; done
+  elif [ -n "$notes" ]; then print_line "$notes"; fi
+}
+
 uninstall_all() {
   link_node
   refuse_if_owning_guests "${1:-}"
   print_removal_notice
   if is_live_host; then
     # The fleet's last host can leave its guests running, because no other host could start them.
-    if owns_guests && "$current/packages/cli/bin/berth.js" fleet leave --operator set-up 2> /dev/null; then
+    if owns_guests && notes=$("$current/packages/cli/bin/berth.js" fleet leave --operator set-up 2>&1); then
+      print_line "$notes"
       print_line "this was the last host of its fleet: its guests keep running"
-    fi
+    else hand_guests_to_libvirt; fi
     # The agent will not restart, so it must not take a long lease.
     [ ! -d /run/berth ] || touch /run/berth/final-stop
     systemctl -q disable --now berth-maintain.timer 2> /dev/null || true

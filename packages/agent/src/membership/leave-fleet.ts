@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, renameSync } from "node:fs";
 import { basename, join } from "node:path";
-import type { Configuration } from "@berth/claims";
+import { type Configuration, decodeRegister } from "@berth/claims";
 import { ownedGuestsPath } from "@berth/dead-man/owned-guests";
 import { AgentError } from "@berth/runtime/agent-error";
 import { fleetSettingsPath } from "@berth/runtime/config/fleet-settings";
@@ -19,6 +19,8 @@ import { rebuildFile, savedGuestsFile } from "./rebuild-files.ts";
 export interface DiskView {
   readonly config: Configuration;
   readonly owned: readonly string[];
+  /** The guests for which this voter has recorded a start. */
+  readonly started: readonly string[];
   /** Absent if no agent has run. */
   readonly inc?: number | undefined;
 }
@@ -31,8 +33,17 @@ export async function readDiskView(stateDir: string): Promise<DiskView> {
     const records = store.load();
     const stored = records.find((record) => record.kind === "config")?.value;
     const owned = records.flatMap((record) => (record.kind === "owned" && record.value !== null ? [record.guest] : []));
+    const started = records.flatMap((record) => {
+      const value = record.kind === "voter-register" ? record.value?.value : undefined;
+      return "guest" in record && value && decodeRegister(record.guest, value).run.version ? [record.guest] : [];
+    });
     const inc = records.find((record) => record.kind === "identity")?.value.inc;
-    return { config: stored !== undefined && stored.number >= founding.number ? stored : founding, owned, inc };
+    return {
+      config: stored !== undefined && stored.number >= founding.number ? stored : founding,
+      owned,
+      started,
+      inc,
+    };
   } finally {
     await store.close();
   }

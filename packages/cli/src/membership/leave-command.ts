@@ -1,12 +1,14 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
+import type { HandoverRequest } from "@berth/agent/handover/handover";
 import { reasonOf } from "@berth/model/reason-of";
+import { AgentError } from "@berth/runtime/agent-error";
 import type { Command } from "commander";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { abbreviateList, addConfirmOption, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
 import { fleetPresence } from "../core/fleet-presence.ts";
-import { readHostConfig } from "../core/host-config.ts";
+import { readDaemonConfig, readHostConfig } from "../core/host-config.ts";
 import { operatorName } from "../core/operation.ts";
 import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
@@ -14,7 +16,7 @@ import { waitUntil } from "../waiting/wait.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "./fleet-options.ts";
 import { type ForceOptions, recordDone, recordForced } from "./preconditions.ts";
 
-type LeaveOptions = FleetOptions & OutcomeOptions & ConfirmOptions & ForceOptions;
+type LeaveOptions = FleetOptions & OutcomeOptions & ConfirmOptions & ForceOptions & { readonly prepare?: true };
 
 interface LeavingHost {
   readonly stateDir: string;
@@ -25,6 +27,12 @@ interface LeavingHost {
   readonly isHypervisor: boolean;
 }
 
+interface Departure {
+  /** Where the fleet's files were moved to. */
+  readonly directory: string;
+  readonly notes: readonly string[];
+}
+
 /** Timeout for the agent to stop. It usually takes a few seconds, but longer on a busy host. */
 const leaveSeconds = 60;
 
@@ -32,6 +40,7 @@ export function defineLeaveCommand(fleet: Command, session: Session): void {
   addFleetOptions(addOutcomeOption(addConfirmOption(fleet.command("leave"))))
     .summary("take this host out of its fleet")
     .description("Takes this host out of its fleet and moves the fleet's files aside. Its agent must be stopped.")
+    .option("--prepare", "only provide what the guests need to start without Berth, and stay in the fleet")
     .option("--force", "leave even if this host is still on the member list or owns guests")
     .option("--reason <text>", "reason, for the audit trail; required with --force")
     .option("--operator <name>", "operator name for the audit trail (default: the current user)")
@@ -41,6 +50,8 @@ export function defineLeaveCommand(fleet: Command, session: Session): void {
 
 async function leave(options: LeaveOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
+  if (options.prepare === true && fleetPresence(stateDir) === "absent")
+    return noteAll(await handOver(stateDir, { role: "standalone", started: [] }, options, session), session);
   const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
   const { self, fleet, members, hypervisor: isHypervisor } = openFleetHome(stateDir);
   const isListed = members.members.some(({ hostId }) => hostId === self);
@@ -49,7 +60,8 @@ async function leave(options: LeaveOptions, session: Session): Promise<void> {
     ? (await import("@berth/agent/storage/records/leave-definitions")).drbdLeaveWarning()
     : undefined;
   if (drbd !== undefined) session.note(`warning: ${drbd}`, "yellow");
-  const directory = await leaveByFiles(leaving, options, session).catch((error: unknown) => {
+  if (options.prepare === true) return prepare(leaving, options, session);
+  const { directory, notes } = await leaveByFiles(leaving, options, session).catch((error: unknown) => {
     if (!isLocked(error)) throw error;
     if (leaving.isLast) return leaveWithGuests(leaving, options, session);
     throw new CliError("AGENT_RUNS", `the agent of ${self} is running`, {
@@ -58,6 +70,7 @@ async function leave(options: LeaveOptions, session: Session): Promise<void> {
     });
   });
   session.note(`${self} is no longer in a fleet. Its files of ${fleet} were moved to ${directory}.`);
+  noteAll(notes, session);
   const details = { host: self, kept_in: directory };
   await printOutcomes(
     [{ act: "fleet leave", target: `fleet/${fleet}`, outcome: "done", details }],
@@ -67,14 +80,63 @@ async function leave(options: LeaveOptions, session: Session): Promise<void> {
   );
 }
 
-/**
- * @returns the directory that the fleet's files were moved to
- * @throws AgentError STORE_LOCKED while the agent runs
- */
-async function leaveByFiles(leaving: LeavingHost, options: LeaveOptions, session: Session): Promise<string> {
+function noteAll(notes: readonly string[], session: Session): void {
+  for (const note of notes) session.note(note, note.startsWith("warning:") ? "yellow" : undefined);
+}
+
+async function prepare(leaving: LeavingHost, options: LeaveOptions, session: Session): Promise<void> {
+  const { stateDir, self, fleet, isLast, isHypervisor } = leaving;
+  if (!isLast)
+    throw new CliError(
+      "REFUSED",
+      `${self} is not the last host of fleet ${fleet}, which may start its guests elsewhere`,
+      {
+        remedy: "Remove the other hosts first, with `berth fleet remove`.",
+      },
+    );
+  if (!isHypervisor) return;
+  const { readDiskView } = await import("@berth/agent/membership/leave-fleet");
+  const started = await readDiskView(stateDir).then(
+    (view) => view.started,
+    (error: unknown) => (isLocked(error) ? startedGuests(options, session) : Promise.reject(error)),
+  );
+  noteAll(await handOver(stateDir, { role: "last", started }, options, session), session);
+}
+
+async function startedGuests(options: LeaveOptions, session: Session): Promise<readonly string[]> {
+  const { claims, acts } = await (await connect(options, session)).snapshot();
+  // A start in progress may be defining its guest too.
+  if (acts.length > 0)
+    throw new AgentError("OPERATION_INVALID", "guests are being started or changed: try again when that is done");
+  return claims.guests.flatMap(({ guest, record, requiredRecord }) => ((record ?? requiredRecord) ? guest : []));
+}
+
+/** @returns the notes for the operator. Only a host that is forced out leaves although this has failed. */
+async function handOver(
+  stateDir: string,
+  request: Pick<HandoverRequest, "role" | "started">,
+  options: LeaveOptions,
+  session: Session,
+): Promise<readonly string[]> {
+  const handover = await import("@berth/agent/handover/handover");
+  const config = await configOf(stateDir, options, session);
+  const { agent } = await readDaemonConfig({ ...options, stateDir }, session);
+  return handover.handOver({ ...request, config, agent }).catch((cause: unknown) => {
+    if (options.prepare === true) throw cause;
+    const problem = `the guests could not be prepared to start without Berth: ${reasonOf(cause)}`;
+    if (options.force === true) return [`warning: ${problem}.`];
+    throw new CliError("REFUSED", problem, {
+      cause,
+      remedy: "Correct that and try again, or add --force --reason TEXT.",
+    });
+  });
+}
+
+/** @throws AgentError STORE_LOCKED while the agent runs */
+async function leaveByFiles(leaving: LeavingHost, options: LeaveOptions, session: Session): Promise<Departure> {
   const { stateDir, self, fleet, isListed, isLast } = leaving;
   const { leaveFleet, readDiskView } = await import("@berth/agent/membership/leave-fleet");
-  const { owned } = await readDiskView(stateDir);
+  const { owned, started } = await readDiskView(stateDir);
   if (options.force === true) {
     const guests =
       owned.length === 0
@@ -101,19 +163,15 @@ async function leaveByFiles(leaving: LeavingHost, options: LeaveOptions, session
       remedy: `Run \`berth fleet remove ${self}\` on a host with the fleet key, while the agent here is running.`,
     });
   }
-  if (isLast) await defineGuests(leaving, options, session);
-  else if (leaving.isHypervisor) await undefineGuests(leaving, options, session);
+  if (!isLast && leaving.isHypervisor) await undefineGuests(leaving, options, session);
+  const role = isLast ? "last" : "member";
+  const notes = leaving.isHypervisor ? await handOver(stateDir, { role, started }, options, session) : [];
   if (options.force !== true) await recordDone(`leave ${fleet}`, options, options, session);
-  return await leaveFleet(stateDir, session.terminal.nowMs());
+  return { directory: await leaveFleet(stateDir, session.terminal.nowMs()), notes };
 }
 
 function configOf(stateDir: string, { config }: LeaveOptions, session: Session) {
   return readHostConfig({ stateDir, ...(config !== undefined && { config }) }, session);
-}
-
-async function defineGuests({ stateDir, self }: LeavingHost, options: LeaveOptions, session: Session): Promise<void> {
-  const { defineRecordedGuests } = await import("@berth/agent/storage/records/leave-definitions");
-  for (const note of await defineRecordedGuests(await configOf(stateDir, options, session), self)) session.note(note);
 }
 
 async function undefineGuests(
@@ -141,11 +199,12 @@ async function undefineGuests(
 }
 
 /** On the last host, the agent moves the files aside just before it exits, so the lease cannot expire in between. */
-async function leaveWithGuests(leaving: LeavingHost, options: LeaveOptions, session: Session): Promise<string> {
-  const { stateDir, self, fleet } = leaving;
+async function leaveWithGuests(leaving: LeavingHost, options: LeaveOptions, session: Session): Promise<Departure> {
+  const { stateDir, self, fleet, isHypervisor } = leaving;
+  const started = await startedGuests(options, session);
+  const notes = isHypervisor ? await handOver(stateDir, { role: "last", started }, options, session) : [];
   if (options.force === true) await recordForced(`leave ${fleet}`, options, options, session);
-  const { notes = [] } = await (await connect(options, session)).leave(operatorName(options.operator, session));
-  for (const note of notes) session.note(note);
+  await (await connect(options, session)).leave(operatorName(options.operator, session));
   session.note(`${self} is the last host of ${fleet}: its agent will stop, and its guests keep running.`);
   const poll = async () =>
     fleetPresence(stateDir) === "absent"
@@ -156,7 +215,7 @@ async function leaveWithGuests(leaving: LeavingHost, options: LeaveOptions, sess
   const { lockFleetFiles } = await import("@berth/agent/membership/fleet-files");
   (await lockFleetFiles(stateDir)).release();
   const left = readdirSync(stateDir).filter((name) => name.startsWith(`left-${fleet}-`));
-  return join(stateDir, left.sort().at(-1) ?? "");
+  return { directory: join(stateDir, left.sort().at(-1) ?? ""), notes };
 }
 
 function isLocked(error: unknown): boolean {
@@ -165,5 +224,6 @@ function isLocked(error: unknown): boolean {
 
 const leaveHelp = `
 The last host of a fleet leaves with its agent running: the agent stops, and its guests keep running under libvirt
-alone. It first defines the stopped guests that last ran on other hosts, if their disks are shared.
+alone. It first defines the other guests, installs a libvirt hook that provides their cloud-init seeds and volumes,
+and warns of what it cannot provide. It then prints the \`virsh autostart\` commands.
 `;

@@ -1,5 +1,5 @@
 import { attributeOf, elementsOf, type XmlElement } from "@berth/domain-xml";
-import type { Connection } from "node-libvirt";
+import { type Connection, connect } from "node-libvirt";
 import { isDaemonError, isLibvirtCode } from "./libvirt-failure.ts";
 import { rootOf } from "./migration/running-disks.ts";
 
@@ -21,6 +21,13 @@ export async function refreshPoolsOf({ pools, volumes }: Connection, element: Xm
       if (!isDaemonError(error)) throw error;
     }
   }
+}
+
+/** Does the same for domains that libvirt will start by itself. */
+export async function refreshPools(uri: string, domains: readonly XmlElement[]): Promise<void> {
+  if (domains.flatMap(volumesIn).length === 0) return;
+  await using connection = await connect(uri);
+  for (const domain of domains) await refreshPoolsOf(connection, domain);
 }
 
 function volumesIn(element: XmlElement): (readonly [pool: string, volume: string])[] {

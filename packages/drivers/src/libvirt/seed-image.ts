@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { chmod, mkdir, mkdtemp, rename, rm, stat, truncate, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
-import { cloudSeedOf, type XmlElement } from "@berth/domain-xml";
+import { basename, dirname, join } from "node:path";
+import { cloudSeedOf, seedDirectory, type XmlElement } from "@berth/domain-xml";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { runTool, ToolError } from "@berth/storage";
 import type { Shortfall } from "../host-fit.ts";
@@ -17,16 +17,15 @@ export function seedToolShortfall(): Shortfall | undefined {
 }
 
 /** Builds the cloud-init seed of a guest whose definition has one. @throws AgentError OPERATION_FAILED */
-export async function writeSeed(domain: XmlElement): Promise<void> {
+export async function writeSeed(domain: XmlElement, directory = seedDirectory): Promise<void> {
   const seed = cloudSeedOf(domain);
   if (seed === undefined) return;
   try {
-    const directory = dirname(seed.path);
     await mkdir(directory, { recursive: true });
     // The agent's umask would deny QEMU's user access to the directories.
     for (const each of [dirname(directory), directory]) await chmod(each, (await stat(each)).mode | 0o111);
     const own = seed.ownUserData !== undefined && { "user-data": Buffer.from(seed.ownUserData, "base64") };
-    await writeSeedImage(seed.path, { ...seed.files, ...own });
+    await writeSeedImage(join(directory, basename(seed.path)), { ...seed.files, ...own });
   } catch (error) {
     const message = `its cloud-init seed cannot be built: ${reasonOf(error)}`;
     throw new AgentError("OPERATION_FAILED", message, { cause: error });

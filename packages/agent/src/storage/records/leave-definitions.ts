@@ -30,11 +30,8 @@ export async function removeFleetDefinitions(
   self: string,
   isRemoved: boolean,
 ): Promise<readonly string[]> {
-  if (!existsSync(definitionsPath(config.stateDir))) return [];
-  const store = new StateRecordStore(config);
-  const superseded = store.guests.flatMap((guest) => {
-    const record = store.get(guest);
-    if (record === undefined || storageOf(record).length === 0) return [];
+  const superseded = storedRecords(config).flatMap((record) => {
+    if (storageOf(record).length === 0) return [];
     return record.host !== versionHost(self) || (isRemoved && isUsableElsewhere(record)) ? record : [];
   });
   const connections = new HypervisorConnections({ config });
@@ -51,17 +48,27 @@ export async function removeFleetDefinitions(
   return removed;
 }
 
+export function storedRecords(config: BerthConfig): readonly StoredRecord[] {
+  if (!existsSync(definitionsPath(config.stateDir))) return [];
+  const store = new StateRecordStore(config);
+  return store.guests.flatMap((guest) => store.get(guest) ?? []);
+}
+
+export interface RecordedDefinition {
+  readonly guest: string;
+  readonly isDefined: boolean;
+  /** A sentence for the operator. */
+  readonly note: string;
+}
+
 /**
  * Defines each guest whose newest state this host has only as a record, with its firmware state and snapshots. If that
  * is impossible, the definition and firmware state are saved as files instead.
- * @returns a sentence about each of these guests
  */
-export async function defineRecordedGuests(config: BerthConfig, self: string): Promise<readonly string[]> {
-  if (!existsSync(definitionsPath(config.stateDir))) return [];
-  const store = new StateRecordStore(config);
-  const records = store.guests.flatMap((guest) => store.get(guest) ?? []);
+export async function defineRecordedGuests(config: BerthConfig, self: string): Promise<readonly RecordedDefinition[]> {
+  const records = storedRecords(config);
   const connections = new HypervisorConnections({ config });
-  const notes: string[] = [];
+  const results: RecordedDefinition[] = [];
   try {
     for (const record of records) {
       const { guest, host, applied, extension } = record;
@@ -70,16 +77,16 @@ export async function defineRecordedGuests(config: BerthConfig, self: string): P
       const problem = isUsableElsewhere(record)
         ? await define(record, connections, config.stateDir, self).catch(reasonOf)
         : `some of its data is only on ${host}`;
-      notes.push(
+      const note =
         problem === undefined
           ? `${guest} is now defined here, as ${host} last recorded it.`
-          : `warning: ${guest} was not defined here: ${problem}. Its last state is in ${await save(record, config.stateDir)}.`,
-      );
+          : `warning: ${guest} was not defined here: ${problem}. Its last state is in ${await save(record, config.stateDir)}, until a purge of Berth.`;
+      results.push({ guest, isDefined: problem === undefined, note });
     }
   } finally {
     await connections.close();
   }
-  return notes;
+  return results;
 }
 
 /** Returns why the guest was left as it is, or undefined if it was defined. */
@@ -121,9 +128,12 @@ function identitiesOf({ guest, uuid, extension }: StoredRecord) {
   return [guest, ...(extension?.formerNames ?? [])].flatMap((name) => uuids.map((each) => ({ name, uuid: each })));
 }
 
-function hypervisorOf({ xml }: StoredRecord, connections: HypervisorConnections): Promise<Hypervisor> {
-  const type = /^<domain type=.xen/.test(xml) ? "xen" : /^<domain type=.lxc/.test(xml) ? "zone" : "kvm";
-  return connections.get(connections.uriOf(type));
+export function typeOfRecord({ xml }: StoredRecord): "xen" | "zone" | "kvm" {
+  return /^<domain type=.xen/.test(xml) ? "xen" : /^<domain type=.lxc/.test(xml) ? "zone" : "kvm";
+}
+
+function hypervisorOf(record: StoredRecord, connections: HypervisorConnections): Promise<Hypervisor> {
+  return connections.get(connections.uriOf(typeOfRecord(record)));
 }
 
 export { drbdLeaveWarning } from "@berth/storage";
