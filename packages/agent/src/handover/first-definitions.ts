@@ -30,7 +30,10 @@ export async function defineFromPolicy(
       explain: false,
       onEvent: () => {},
       ownership: () => ownership,
-      restrict: (item) => ({ ...item, steps: item.steps.filter(({ kind }) => kind !== "start-domain") }),
+      restrict: (item) => ({
+        ...item,
+        steps: item.steps.filter(({ kind }) => kind === "create-volume" || kind === "define-domain"),
+      }),
     },
   );
   // The planner defines a guest only to start it.
