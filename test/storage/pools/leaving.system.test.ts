@@ -14,11 +14,12 @@ it("after the last host has left, libvirt starts a guest whose replica and logic
   await sh("h1", "virsh attach-disk db /dev/vg0/logs vdb --config");
   for (const host of ["h2", "h3"])
     await vi.waitFor(() => berth(`fleet remove ${host} --yes --force --reason test --operator ops`), soon);
-  await vi.waitFor(() => berth("fleet leave --operator ops"), soon);
+  expect(await vi.waitFor(() => berth("fleet leave --operator ops"), soon)).toContain("60-guest-storage");
 
   await sh("h1", `sed -i -E 's/(fencing|fence-peer) [^;]*;//' /etc/drbd.d/${name}.res`);
   await sh("h1", `virsh destroy db; udevadm settle; drbdadm down ${name}; vgchange --activate n vg0`);
-  await sh("h1", "virsh start db");
+  const trace = "virsh dumpxml db | sh -x /etc/libvirt/hooks/qemu.d/60-guest-storage db prepare";
+  await sh("h1", `virsh start db || { ${trace}; exit 1; }`);
   expect(await site.stateOf("h1", name)).toMatch(/^Primary\S* UpToDate/);
   expect(await sh("h1", "virsh domblklist db")).toContain("/dev/vg0/logs");
 });

@@ -51,8 +51,9 @@ async function replicaHandover({ backend, location }: ClassifiedDisk, context: D
   return {
     commands: [
       `for device in ${devices}; do [ "$device" = internal ] || [ -e "$device" ] || ${activate} "$device"; done`,
-      `drbdadm dstate ${resource} > /dev/null 2>&1 || drbdadm up ${resource}`,
+      `drbdadm adjust ${resource}`,
       `drbdadm primary ${resource}`,
+      "udevadm settle",
     ],
   };
 }

@@ -47,7 +47,7 @@ describe("the hook that a host keeps", () => {
     const all = { hook: startHook("kvm", root, [{ uuid: "1234", commands }]), ...files };
     mkdirSync(join(root, "bin"));
     for (const [name, text] of Object.entries(all)) writeFileSync(join(root, name), text);
-    for (const name of ["lvchange", "drbdadm", "install", "flock"])
+    for (const name of ["lvchange", "drbdadm", "udevadm", "install", "flock"])
       writeFileSync(join(root, "bin", name), tool(name), { mode: 0o755 });
     return execFileSync("/bin/sh", ["-c", `/bin/sh ${root}/hook db ${operation} 3>&1`], {
       input: `<domain>\n  <uuid>${uuid}</uuid>\n</domain>\n`,
@@ -57,7 +57,7 @@ describe("the hook that a host keeps", () => {
   }
 
   it("activates a guest's volumes before its start", async () => {
-    expect(await callsOf("prepare", "1234")).toMatch(/lvchange .* vg\/db\n.*drbdadm up r0\ndrbdadm primary r0\n$/s);
+    expect(await callsOf("prepare", "1234")).toMatch(/lvchange .* vg\/db\n.*drbdadm adjust r0\ndrbdadm primary r0\n/s);
   });
 
   it("leaves them alone for another guest or operation, and while Berth runs the host in a fleet", async () => {
