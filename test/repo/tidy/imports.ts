@@ -66,6 +66,7 @@ export const agentLayers: readonly string[] = [
   "operations",
   "jobs",
   "api",
+  "handover",
   "doctor",
   "daemon",
 ];
