@@ -50,9 +50,9 @@ function hostConfig(plan: SimulationPlan, host: string, network: SimulatedNetwor
     // Lets policy name a simulated host, since all of them share the machine's host name.
     classes: [host],
     peer_addresses: Object.fromEntries(others.map((to) => [to, [network.dialAddress({ from: host, to })]])),
-    // Simulated links carry only peer traffic. A cut still aborts a migration, because its hosts become unreachable to
-    // each other.
-    moves: { address: network.listenAddress(host).split("/")[2] },
+    // Discovery would give a host the real addresses of its peers, and it would then connect past a cut link.
+    mdns: false,
+    moves: { port: network.migrationPort(host) },
     http_listen: network.pageAddress(host),
     ...(plan.watchdog === true ? { watchdog: paths.watchdog } : {}),
     pass_period: 5,

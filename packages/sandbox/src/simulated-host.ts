@@ -45,7 +45,8 @@ export class SimulatedHost {
       command: [init.launcher],
       directory: init.places.directory,
       configFile: init.places.configFile,
-      env: { NODE_NO_WARNINGS: "1" },
+      // The user's environment would override the host's configuration, which turns discovery off.
+      env: { NODE_NO_WARNINGS: "1", BERTH_MDNS: "" },
       // Ctrl-C must reach only the simulation, which then stops its hosts gracefully.
       detached: true,
       onUnexpectedEnd: (role, how) => this.#restart(role, how),

@@ -1,4 +1,7 @@
-/** The network between simulated hosts. Each host has its own loopback address and a link to every other host. */
+/**
+ * The network between simulated hosts. Each host has its own loopback address, and two links to every other host: one
+ * for the peer port and one for the migration port. A host dials only its own address, where its links listen.
+ */
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:net";
@@ -15,6 +18,8 @@ const peerPort = 7946;
 const pagePort = 7948;
 /** The link to host n listens on this port plus n (below the ephemeral range), on the dialing host's address. */
 const linkPort = 8000;
+/** Host n receives migrations on this port plus n. The links to it use the same port, because a sender is told it. */
+const migrationPort = 7960;
 /** Number of random subnets to try, because another simulation may be using one. */
 const attempts = 20;
 
@@ -62,6 +67,10 @@ export class SimulatedNetwork {
 
   dialAddress({ from, to }: Route): string {
     return `/ip4/${addressOf(this.#subnet, this.#index(from))}/tcp/${linkPort + this.#index(to)}`;
+  }
+
+  migrationPort(host: string): number {
+    return migrationPort + this.#index(host);
   }
 
   get cuts(): readonly Route[] {
@@ -132,9 +141,12 @@ function planLinks(hosts: readonly string[], subnet: string): Link[] {
     [...hosts.entries()].flatMap(([toIndex, to]) => {
       if (from === to) return [];
       const sourceAddress = addressOf(subnet, fromIndex);
-      const near = { address: sourceAddress, port: linkPort + toIndex };
-      const far = { address: addressOf(subnet, toIndex), port: peerPort };
-      return [{ from, to, link: new SimulatedLink({ near, far, sourceAddress }) }];
+      const link = (nearPort: number, farPort: number): Link => {
+        const near = { address: sourceAddress, port: nearPort };
+        const far = { address: addressOf(subnet, toIndex), port: farPort };
+        return { from, to, link: new SimulatedLink({ near, far, sourceAddress }) };
+      };
+      return [link(linkPort + toIndex, peerPort), link(migrationPort + toIndex, migrationPort + toIndex)];
     }),
   );
 }

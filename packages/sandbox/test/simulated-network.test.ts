@@ -1,3 +1,4 @@
+import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
@@ -127,6 +128,48 @@ describe("the simulated network", () => {
     expect(socket.gone).toBe(false);
     network.power("h2", true);
     await expect.poll(() => socket.gone).toBe(true);
+  });
+
+  it("holds a migration stream during a cut", async () => {
+    const port = network.migrationPort("h2");
+    const destination = createServer((socket) => server.emit("connection", socket));
+    onTestFinished(() => void destination.close());
+    await once(destination.listen(port, endOf(network.listenAddress("h2")).host), "listening");
+    // A sender combines the address at which it dials the peer with the port that the peer names.
+    const socket = connect(port, endOf(network.dialAddress(toH2)).host).on("error", () => {});
+    onTestFinished(() => void socket.destroy());
+    socket.write("first ");
+    await expect.poll(() => received[0]?.text).toBe("first ");
+    network.cut(toH2);
+    socket.write("second");
+    await roundTripOnOtherLink();
+    expect(received[0]?.text).toBe("first ");
+    network.heal();
+    await expect.poll(() => received[0]?.text).toBe("first second");
+  });
+
+  it.each<[string, () => void]>([
+    ["a cut", () => network.cut(toH2)],
+    ["a partition", () => network.partition([["h1"], ["h2", "h3"]])],
+    ["a power cut", () => network.power("h1", false)],
+  ])("drops datagrams during %s", async (_, inject) => {
+    const [sender, receiver, texts] = [createSocket("udp4"), createSocket("udp4"), [] as string[]];
+    onTestFinished(() => void [sender.close(), receiver.close()]);
+    const listen = endOf(network.listenAddress("h2"));
+    receiver.on("message", (bytes) => texts.push(String(bytes))).bind(listen.port, listen.host);
+    await once(receiver, "listening");
+    const send = (from: string, text: string) => {
+      const { host, port } = endOf(network.dialAddress({ from, to: "h2" }));
+      sender.send(text, port, host);
+    };
+    send("h1", "before");
+    await expect.poll(() => texts).toEqual(["before"]);
+    inject();
+    send("h1", "during");
+    send("h3", "other link");
+    await expect.poll(() => texts).toContain("other link");
+    await roundTripOnOtherLink();
+    expect(texts).toEqual(["before", "other link"]);
   });
 
   it("isolates a host that is in no group of a partition", () => {

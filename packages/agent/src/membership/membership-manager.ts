@@ -96,6 +96,7 @@ export class MembershipManager implements Service {
       path: fleetPaths(stateDir).removalNotices,
       key,
       log,
+      peerAddresses: deps.peerAddresses,
       members: () => this.#members,
       isUp: (host) => this.#up().has(host),
       ...(networkKey !== undefined && { networkKey: Buffer.from(networkKey.trimEnd()) }),

@@ -31,6 +31,8 @@ export interface RemovalNotifierOptions {
   readonly path: string;
   readonly key: HostKey;
   readonly networkKey?: Uint8Array;
+  /** The configured addresses, which replace those of the member list. */
+  readonly peerAddresses?: Readonly<Record<HostId, readonly string[]>> | undefined;
   readonly members: () => MemberDocument;
   readonly isUp: (host: HostId) => boolean;
   readonly log: Pick<AgentLog, "info" | "warn">;
@@ -94,8 +96,9 @@ export class RemovalNotifier {
     await this.#sending;
   }
 
-  async #notify({ host, peerId, addresses }: Entry, nowMs: number): Promise<void> {
-    const { key, networkKey, log, members } = this.#options;
+  async #notify({ host, peerId, addresses: listed }: Entry, nowMs: number): Promise<void> {
+    const { key, networkKey, peerAddresses, log, members } = this.#options;
+    const addresses = peerAddresses?.[host] ?? listed;
     const before = this.#pauses.get(peerId)?.pauseMs ?? firstPauseMs / 2;
     const pauseMs = Math.min(maxPauseMs, 2 * before);
     this.#pauses.set(peerId, { nextMs: nowMs + pauseMs, pauseMs });
