@@ -81,10 +81,7 @@ describe("the status page", () => {
     await expect
       .poll(() => text("#verdict"), { timeout: 60_000 })
       .toMatch(/All 4 guests running.*0 of 4 would survive/s);
-    // On a busy machine, the incident also names hosts that were briefly suspected.
-    await expect
-      .poll(() => text("#story"), { timeout: 60_000 })
-      .toMatch(new RegExp(`Failover: .*${victim}.* became unreachable`));
+    await expect.poll(() => text("#story"), { timeout: 60_000 }).toMatch(`Failover: ${victim} became unreachable`);
     const other = three.find((host) => host !== "h1" && host !== victim);
     await expect.poll(() => text("#story"), { timeout: 60_000 }).toMatch(new RegExp(`run?s? on (h1|${other})`));
     await inspect("failover");

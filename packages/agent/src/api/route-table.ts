@@ -12,8 +12,7 @@ import { name, text } from "../operations/operation.ts";
 import { operateBody, ordersBody } from "../operations/request-schema.ts";
 import { requireTrialHost, signRequestSchema } from "../policy/rollout/sign-request.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
-import { incidentItem, isIncident, timelineEntries } from "../status/incidents/incidents.ts";
-import { outages } from "../status/incidents/outages.ts";
+import { fleetOutages, incidentItem, isIncident } from "../status/incidents/incidents.ts";
 import { type Envelope, envelope } from "../status/items/envelope.ts";
 import { type DescribedKind, type Descriptions, describeResource } from "../status/views/describe.ts";
 import { explainGuest } from "../status/views/explain-guest.ts";
@@ -176,7 +175,7 @@ export const routes: readonly Route[] = [
     responses: { 200: "IncidentList" },
     handle({ agent }, { sinceMs = 0, guest }) {
       const snapshot = agent.snapshot();
-      const found = outages(timelineEntries(snapshot, agent.events(0, sinceMs), sinceMs)).filter(
+      const found = fleetOutages(snapshot, agent.events(0, sinceMs), sinceMs).filter(
         (outage) =>
           isIncident(outage) && (guest === undefined || outage.entries.some((entry) => entry.guest === guest)),
       );

@@ -110,7 +110,7 @@ export class Digest {
       this.#pending = undefined;
       return undefined;
     }
-    const summary = JSON.stringify([changed, unreported[0]?.endMs]);
+    const summary = JSON.stringify([changed, unreported.map(({ endMs }) => endMs)]);
     if (this.#pending?.summary !== summary)
       this.#pending = { sinceMs: this.#pending?.sinceMs ?? nowMs, changedMs: nowMs, summary };
     const { sinceMs, changedMs } = this.#pending;

@@ -1,8 +1,7 @@
 import { grantMs } from "@berth/claims";
 import type { EventLog } from "../core/events/event-log.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
-import { timelineEntries } from "../status/incidents/incidents.ts";
-import { outages } from "../status/incidents/outages.ts";
+import { fleetOutages } from "../status/incidents/incidents.ts";
 import { alarmsMs, statusItem } from "../status/views/status-item.ts";
 import type { FleetView } from "./digest.ts";
 
@@ -21,7 +20,7 @@ export function fleetView(snapshot: AgentSnapshot, eventLog: Pick<EventLog, "sin
   return {
     self,
     findings,
-    outages: outages(timelineEntries(snapshot, eventLog.since(0, sinceMs), sinceMs)),
+    outages: fleetOutages(snapshot, eventLog.since(0, sinceMs), sinceMs),
     logOf: ({ by }) => `${by} ${disks.get(by)}`,
     isInMaintenance: isPlanned && hosts.every(({ name, state }) => state === "up" || name === maintenance.host),
     quietMs: grantMs(claims.config.profile) + quietMs,

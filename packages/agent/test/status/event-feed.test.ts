@@ -64,3 +64,11 @@ describe("EventFeed", () => {
     expect(ids.at(-1)).toBe(10_000);
   });
 });
+
+it("corrects the time of a peer's event whose first notice was delayed", () => {
+  const feed = new EventFeed({ channel: {} as never, wallMs: () => 50_000 });
+  const events = [{ id: 1, atMs: 10_000, level: "warning", code: "PEER_DOWN", text: "" } as const];
+  for (const wallClockMs of [10_000, 50_000, 20_000])
+    feed.handlers.journal?.("h2", { kind: "journal", wallClockMs, events });
+  expect(feed.received.get("h2")).toEqual(events);
+});

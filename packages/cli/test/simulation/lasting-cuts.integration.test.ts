@@ -62,6 +62,17 @@ it.each<[string, ControlRequest[]]>([
   expect(now.overlap.totalMs).toBe(0);
 });
 
+it("names the cut-off host in the incidents of every host", async () => {
+  await healed();
+  await simulation.handle({ kind: "partition", groups: [["h1"], ["h2", "h3"]] });
+  const newest = async (host: string) => (await client(host).incidents({})).items.at(-1)?.title;
+  await expect.poll(() => newest("h1")).toBe("h1 could no longer reach a quorum");
+  await simulation.until("h1 runs no guest", (now) => hostsOf(now).every(([host = "h1"]) => host !== "h1"), timeoutMs);
+  await healed();
+  for (const host of hostNames(3))
+    await expect.poll(() => newest(host)).toMatch(/^Failover: h1 became unreachable; \d guests? started again$/);
+});
+
 it("carries a live migration over its links", async () => {
   const [[from] = []] = hostsOf(await healed());
   const to = from === "h1" ? "h3" : "h1";

@@ -1,7 +1,7 @@
 import type { AgentEvent } from "../../core/events/event-file.ts";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
-import { timelineEntries } from "../../status/incidents/incidents.ts";
-import { type Outage, outages, timelineCodes } from "../../status/incidents/outages.ts";
+import { fleetOutages } from "../../status/incidents/incidents.ts";
+import { type Outage, timelineCodes } from "../../status/incidents/outages.ts";
 
 const shownMax = 8;
 
@@ -18,7 +18,7 @@ export class RecentOutages {
     const known = this.#known;
     if (known?.events.length === events.length && known.events.every((event, index) => event === events[index]))
       return known.outages;
-    this.#known = { events, outages: outages(timelineEntries(snapshot, own, sinceMs), shownMax) };
+    this.#known = { events, outages: fleetOutages(snapshot, own, sinceMs, shownMax) };
     return this.#known.outages;
   }
 }

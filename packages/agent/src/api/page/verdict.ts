@@ -1,5 +1,5 @@
 /** The top of the page: whether all guests run, whether they would survive a lost host, and what needs attention. */
-import { listed } from "../../status/findings/finding.ts";
+import { listed, reachesQuorum } from "../../status/findings/finding.ts";
 import type { FindingItem } from "../../status/items/status-items.ts";
 import type { Survival } from "../../status/views/survival.ts";
 import { commandBox, type Tone } from "./components.ts";
@@ -39,10 +39,12 @@ function running({ copies, status, first }: PageFacts): Markup {
   const wanted = namesOf(copies.filter((copy) => !isOffOnPurpose(copy)));
   const up = namesOf(copies.filter(({ state }) => state === "running"));
   const [missing, off] = [[...wanted].filter((name) => !up.has(name)), namesOf(copies).size - wanted.size];
+  // The guests that a host without a quorum misses may all run on the other side of a partition.
+  const isCutOff = missing.length > 0 && !reachesQuorum(status);
   const title =
     wanted.size === 0
       ? "No guest is meant to run"
-      : `${share(up.size, wanted.size)} ${counted(wanted.size, "guest")} running`;
+      : `${share(up.size, wanted.size)} ${counted(wanted.size, "guest")} ${isCutOff ? `seen running from ${status.host}` : "running"}`;
   if (status.guests.duplicates.length > 0)
     return answer("now", title, `On several hosts: ${listed(status.guests.duplicates)}`);
   if (missing.length > 0)

@@ -105,9 +105,12 @@ export function mayRunNowhere(input: FindingInput): FindingResult | undefined {
       what_to_do: `No action needed: they start elsewhere once their host can be fenced, ${Math.ceil(input.status.lease.free_after_seconds ?? 5)} s after it became unreachable.`,
     };
   return {
-    headline: pinHeadline(unseen) ?? `${formatCount(names.length, "guest")} of unreachable hosts may be down`,
+    headline: unseenHeadline(input, unseen),
     lines,
     guests: names,
+    ...(!hasQuorum(input) && {
+      what_to_do: `Check the network of ${input.status.host}, and then the other voters. A host that has a quorum shows where the guests run.`,
+    }),
     ...confirmationAdvice(input, unseen),
     command: explainCommand(names),
   };
@@ -128,6 +131,25 @@ function unseenText({ guest, survival: { cause, reason } }: Unseen): string {
   // The protocol's own reason already names a pin, and NO_LEASE a lost quorum.
   const isNew = cause !== undefined && cause !== "pin" && cause !== "quorum";
   return `${notRunningText(guest)}${isNew ? `; no failover: ${reason}` : ""}`;
+}
+
+/** A host without a quorum may be the one that is cut off, so it states what it sees and blames no other host. */
+function unseenHeadline(input: FindingInput, unseen: readonly Unseen[]): string {
+  const { host: self } = input.status;
+  const seen = unseen.map(({ copy }) => copy).filter(({ state, host }) => state !== "unknown" && host !== null);
+  const count = formatCount(unseen.length - seen.length, "guest");
+  if (seen.length === 0)
+    return (
+      pinHeadline(unseen) ??
+      (hasQuorum(input)
+        ? `${count} of unreachable hosts may be down`
+        : `${self} has no quorum, and cannot see ${count}`)
+    );
+  const names = seen.map(({ name }) => name);
+  const state = seen.every((copy) => copy.state === "paused") ? "paused" : "not running";
+  const hosts = listed([...new Set(seen.flatMap(({ host }) => host ?? []))]);
+  const others = seen.length < unseen.length ? `; ${self} cannot see ${count} of other hosts` : "";
+  return `${listed(names)} ${verb(names, "is", "are")} ${state} on ${hosts}, and may have failed over${others}`;
 }
 
 function pinHeadline(unseen: readonly Unseen[]): string | undefined {

@@ -25,6 +25,12 @@ export interface FindingRule {
   readonly find: (input: FindingInput) => FindingResult | undefined;
 }
 
+/** Counts connections, because a witness renews no lease, and the count of renewals lags behind a partition. */
+export function reachesQuorum({ lease, hosts }: FindingInput["status"]): boolean {
+  const lost = hosts.filter(({ name, state }) => state !== "up" && lease.voters?.includes(name));
+  return lease.voters_total - lost.length >= lease.voters_needed;
+}
+
 const linesMax = 20;
 
 export function atMost(lines: readonly string[]): readonly string[] {

@@ -2,7 +2,7 @@ import { formatCount } from "@berth/model";
 import { legacyProblemCode } from "../../core/legacy-text.ts";
 import type { HostItem } from "../items/status-items.ts";
 import { reachableFromText } from "../views/reachability.ts";
-import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
+import { atMost, type FindingInput, type FindingResult, listed, reachesQuorum, verb } from "./finding.ts";
 import { deadManText, leaseText } from "./lease-text.ts";
 import { uncertainPorts } from "./port-findings.ts";
 
@@ -57,10 +57,10 @@ export function noSpareVoter({ status }: FindingInput): FindingResult | undefine
     return status.hypervisor_host
       ? undefined
       : {
-          headline: "No quorum: guests are paused",
-          lines: [count],
+          headline: `${status.host} cannot reach a quorum`,
+          lines: [count, "guests are paused, unless the other voters still reach each other"],
           level: "now",
-          what_to_do: `Bring a voter back. ${lostQuorumRemedy}`,
+          what_to_do: `Check the network of ${status.host}, or bring a voter back. ${lostQuorumRemedy}`,
         };
   return { headline: "One more voter failure would lose quorum", lines: [count] };
 }
@@ -126,10 +126,7 @@ export function unreachableHosts({ status }: FindingInput): FindingResult | unde
   const names = gone.map(({ name }) => name);
   const [first] = gone;
   return {
-    headline:
-      names.length === 0
-        ? `${status.host} cannot reach any other host`
-        : `${listed(names)} ${verb(names, "is", "are")} unreachable`,
+    headline: unreachableHeadline(status, names),
     lines: [...lines, ...uncertainPorts(status, names)],
     ...(names.length > 1 && {
       what_to_do: "Several hosts are unreachable: check the network and firewalls first. They rejoin automatically.",
@@ -137,6 +134,14 @@ export function unreachableHosts({ status }: FindingInput): FindingResult | unde
     ...(first !== undefined && { command: reachCommand(first) }),
     ...withoutConnection(status, gone, reasons),
   };
+}
+
+/** A host without a quorum may be the one that is cut off, so its headline begins with its own name. */
+function unreachableHeadline(status: FindingInput["status"], names: readonly string[]): string {
+  const { host } = status;
+  if (names.length === 0) return `${host} cannot reach any other host`;
+  if (!reachesQuorum(status)) return `${host} cannot reach ${listed(names)}`;
+  return `${listed(names)} ${verb(names, "is", "are")} unreachable`;
 }
 
 /** Replaces the advice for dead hosts if leases show that only TCP fails, at this host or at all unreachable ones. */

@@ -5,6 +5,13 @@ import { listed, verb } from "../findings/finding.ts";
 import type { IncidentItem } from "../items/site-items.ts";
 import type { EventItem } from "../items/status-items.ts";
 
+/**
+ * - `host`: the peer has failed, or was cut off.
+ * - `link`: the two hosts lost each other, and nothing shows that either has failed.
+ * - `quorum`: the reporter was left without a quorum, and no log of a side with a quorum is known.
+ */
+export type LostPart = "host" | "link" | "quorum";
+
 /** An event. `by` is the host that logged it. */
 export interface TimelineEntry extends Pick<EventItem, "level" | "code"> {
   readonly guest?: string | undefined;
@@ -17,6 +24,10 @@ export interface TimelineEntry extends Pick<EventItem, "level" | "code"> {
   readonly id?: number;
   /** Wall-clock time in milliseconds. */
   readonly ms: number;
+  /** What the loss of a peer shows. The entry of the peer's return has the same value. */
+  readonly lost?: LostPart;
+  /** The peer was back within moments, and was not fenced. */
+  readonly isBrief?: boolean;
 }
 
 const restartMaxMs = 60_000;
@@ -44,7 +55,7 @@ export function interpreted(entries: readonly TimelineEntry[]): readonly Timelin
   });
 }
 
-/** @param mainStep the first step that is not routine, or else the first step */
+/** @param mainStep names the failure, or is the first step that is not routine, or else the first step */
 export function causeOf(
   entries: readonly TimelineEntry[],
   mainStep: string,

@@ -2,10 +2,24 @@ import { formatCount } from "@berth/model";
 import type { AgentEvent } from "../../core/events/event-file.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { IncidentItem } from "../items/site-items.ts";
-import { isPlanned, type Outage, type TimelineEntry, timelineCodes } from "./outages.ts";
+import { isPlanned, type Outage, outages, type TimelineEntry, timelineCodes } from "./outages.ts";
 
-/** Combines this host's `events` with those that its peers have shared since `sinceMs`. */
-export function timelineEntries(
+/** Returns the outages in this host's `events` and in those that its peers have shared since `sinceMs`, newest first. */
+export function fleetOutages(
+  snapshot: AgentSnapshot,
+  events: readonly AgentEvent[],
+  sinceMs: number,
+  limit?: number,
+): readonly Outage[] {
+  const { voters, profile } = snapshot.claims.config;
+  return outages(timelineEntries(snapshot, events, sinceMs), limit, {
+    members: snapshot.members.members.map(({ hostId }) => hostId),
+    voters: voters.map(({ host }) => host),
+    fenceMs: profile.fenceMs,
+  });
+}
+
+function timelineEntries(
   { self, journals }: AgentSnapshot,
   events: readonly AgentEvent[],
   sinceMs: number,

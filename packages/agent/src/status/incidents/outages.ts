@@ -3,6 +3,9 @@
 import { listed, verb } from "../findings/finding.ts";
 import type { EventItem } from "../items/status-items.ts";
 import { causeOf, interpreted, type TimelineEntry } from "./causes.ts";
+import { failureTitle, lossText, returnText } from "./contact-text.ts";
+import { attributed, type FleetShape, sameFailureMs } from "./lost-contacts.ts";
+import { timelines } from "./timelines.ts";
 
 export type { TimelineEntry };
 
@@ -12,7 +15,7 @@ export interface TimelineStep {
   readonly ms: number;
 }
 
-/** A sequence of events with no gap longer than a minute. */
+/** A sequence of events with one cause. */
 export interface Outage extends ReturnType<typeof causeOf> {
   readonly startMs: number;
   readonly endMs: number;
@@ -31,11 +34,11 @@ interface Group {
   readonly names: Set<string>;
   readonly who: Set<string>;
   readonly about: Set<string>;
+  readonly members: TimelineEntry[];
 }
 
-type StepSubjects = Readonly<Record<"names" | "who" | "about", readonly string[]> & { text: string }>;
+type StepSubjects = Readonly<Record<"names" | "who" | "about", readonly string[]>> & Pick<Group, "text" | "members">;
 
-const quietMs = 60_000;
 const mergeWindowMs = 5_000;
 const separateHostsMax = 3;
 
@@ -59,13 +62,13 @@ const stepTexts: Readonly<Record<string, (selected: StepSubjects) => string>> = 
   "first-claim": ({ names, who }) => `${listed(who)} became the first host of ${guestsText(names)}`,
   "agent-stopped": ({ about }) => `The ${verb(about, "agent", "agents")} of ${listed(about)} stopped`,
   GUEST_CRASHED: ({ names }) => `${guestsText(names)} crashed`,
-  PEER_DOWN: ({ about }) => `${listed(about)} became unreachable`,
+  PEER_DOWN: ({ members }) => lossText(members),
   LEASE_LOST: ({ who }) => `${listed(who)} lost the lease`,
   GUEST_SUSPENDED: ({ names, who }) => `${listed(who)} paused ${guestsText(names)}`,
-  HOST_FENCED: () => "The voters fenced the unreachable side: no guest can still run there",
+  HOST_FENCED: ({ about }) => `The voters fenced ${listed(about)}: no guest can still run there`,
   CLAIMED: ({ names, who }) => `${listed(who)} took over ${guestsText(names)}`,
   GUEST_RESUMED: ({ names, who }) => `${guestsText(names)} ${verb(names, "runs", "run")} on ${listed(who)}`,
-  PEER_UP: ({ about }) => `${listed(about)} ${verb(about, "is", "are")} reachable again`,
+  PEER_UP: ({ members }) => returnText(members),
   LEASE_HELD: ({ who }) => `${listed(who)} ${verb(who, "has", "have")} a lease again`,
   RELEASED: ({ names, who }) => `${listed(who)} released ${guestsText(names)}`,
   GUEST_DESTROYED: ({ names, who }) => `${listed(who)} destroyed stale copies of ${guestsText(names)}`,
@@ -88,34 +91,34 @@ const perHostCodes: ReadonlySet<string> = new Set([
 /** The event codes that appear in timelines. Hosts share these events with their peers. */
 export const timelineCodes: ReadonlySet<string> = new Set(Object.keys(stepTexts));
 
-export function outages(entries: readonly TimelineEntry[], limit = Number.POSITIVE_INFINITY): readonly Outage[] {
+/** Without the members and voters, every host counts as having had a quorum. */
+const unknownFleet: FleetShape = { members: [], voters: [], fenceMs: 0 };
+
+/** Returns the newest outages first. */
+export function outages(
+  entries: readonly TimelineEntry[],
+  limit = Number.POSITIVE_INFINITY,
+  fleet = unknownFleet,
+): readonly Outage[] {
   const selected = entries.filter(({ code }) => timelineCodes.has(code)).sort((a, b) => a.ms - b.ms);
-  const timelines: TimelineEntry[][] = [];
-  let isRoutine = true;
-  for (const entry of interpreted(selected)) {
-    const timeline = timelines.at(-1) ?? [];
-    // A new outage begins after a quiet minute, or at the first warning or error in a sequence of routine events.
-    if (
-      entry.ms - (timeline.at(-1)?.ms ?? Number.NEGATIVE_INFINITY) > quietMs ||
-      (isRoutine && entry.level !== "info")
-    ) {
-      timelines.push([entry]);
-      // A script's report must not lend its name to a failover that follows.
-      isRoutine = entry.level === "info" || entry.code === "FAILURE_REPORTED";
-    } else timeline.push(entry);
-  }
-  return timelines.reverse().slice(0, limit).map(outage);
+  return timelines(attributed(interpreted(selected), fleet), sameFailureMs(fleet))
+    .toReversed()
+    .slice(0, limit)
+    .map(outage);
 }
 
 function outage(entries: readonly TimelineEntry[]): Outage {
   const groups = mergeHosts(grouped(entries));
-  const steps = groups.map(({ code, level, ms, names, who, about, text }) => {
-    const sorted = { text, names: [...names].sort(), who: [...who].sort(), about: [...about].sort() };
+  const steps = groups.map(({ code, level, ms, names, who, about, text, members }) => {
+    const sorted = { text, members, names: [...names].sort(), who: [...who].sort(), about: [...about].sort() };
     return { text: stepTexts[code]?.(sorted) ?? code, level, ms };
   });
   const main = steps.find(({ level }) => level !== "info") ?? steps[0];
   const startMs = entries[0]?.ms ?? 0;
-  const named = causeOf(entries, main?.text ?? "");
+  const firstFault = entries.find(({ level }) => level !== "info")?.code;
+  const isLoss = firstFault === "PEER_DOWN" || entries.some(({ code, isBrief }) => code === "PEER_DOWN" && !isBrief);
+  const title = isLoss && firstFault !== "MAINTENANCE" ? failureTitle(entries) : undefined;
+  const named = causeOf(entries, title ?? main?.text ?? "");
   const isMove = (code: string) => code === "CLAIMED" || (code === "MOVED" && isPlanned(named));
   // Claims after an ordinary agent start are initial placements and do not count as moves.
   const isStart = main?.level === "info" && groups[0]?.code === "LIFE_BEGINS";
@@ -139,18 +142,21 @@ export function isPlanned({ cause }: Pick<Outage, "cause">): boolean {
 function grouped(entries: readonly TimelineEntry[]): readonly Group[] {
   const groups: Group[] = [];
   const newest = new Map([...timelineCodes].map((code) => [code, new Map<string, Group>()]));
-  for (const { code, by, ms, level, guest, host, text = "" } of entries) {
+  for (const entry of entries) {
+    const { code, by, ms, level, guest, host, text = "", lost = "host" } = entry;
     const byHost = perHostCodes.has(code) ? by : "";
-    let group = newest.get(code)?.get(byHost);
+    const key = byHost || lost;
+    let group = newest.get(code)?.get(key);
     if (group === undefined || quotedCodes.has(code) || ms - group.ms >= mergeWindowMs) {
-      group = { code, byHost, text, level, ms, names: new Set(), who: new Set(), about: new Set() };
+      group = { code, byHost, text, level, ms, names: new Set(), who: new Set(), about: new Set(), members: [] };
       groups.push(group);
-      newest.get(code)?.set(byHost, group);
+      newest.get(code)?.set(key, group);
     }
     if (level !== "info") group.level = level;
     if (guest !== undefined) group.names.add(guest);
     if (host !== undefined) group.about.add(host);
     group.who.add(by);
+    group.members.push(entry);
   }
   return groups;
 }

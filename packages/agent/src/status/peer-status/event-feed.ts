@@ -24,10 +24,13 @@ export class EventFeed implements Service {
     journal: (from, { wallClockMs, events }) => {
       // The two wall clocks may differ, so convert the times while preserving each event's age.
       const offsetMs = this.#init.wallMs() - wallClockMs;
-      const before = this.#received.get(from) ?? [];
-      const known = new Set(before.map(({ id }) => id));
-      const added = events.filter(({ id }) => !known.has(id)).map((each) => ({ ...each, atMs: each.atMs + offsetMs }));
-      this.#received.set(from, [...before, ...added].slice(-keptMax));
+      const byId = new Map(this.#received.get(from)?.map((event) => [event.id, event]));
+      for (const event of events) {
+        const atMs = event.atMs + offsetMs;
+        // A notice that waited in a stalled link dates its events too late. The peer repeats them when the link is back.
+        if (atMs < (byId.get(event.id)?.atMs ?? Number.POSITIVE_INFINITY)) byId.set(event.id, { ...event, atMs });
+      }
+      this.#received.set(from, [...byId.values()].slice(-keptMax));
     },
   };
   readonly #init: EventFeedInit;
