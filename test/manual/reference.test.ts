@@ -15,12 +15,12 @@ import { plainDirectory } from "@berth/runtime/config/config-sources";
 import { fileLimits, formatSize } from "@berth/runtime/state/read-file";
 import { storageBackends } from "@berth/storage";
 import { expect, it } from "vitest";
+import { eventMeanings } from "../../packages/agent/src/core/events/event-meanings.ts";
 import { maxMessageBytes } from "../../packages/cli/src/editor/message-limit.ts";
 import { xmlDepthMax, xmlLengthMax } from "../../packages/domain-xml/src/xml-tree.ts";
 import { metaTags } from "../../packages/policy/src/guest-environments/meta-tags.ts";
 import { commandReference } from "./command-reference.ts";
 import { loggedCodes } from "./event-codes.ts";
-import { eventMeanings } from "./event-meanings.ts";
 
 const pathOf = (page: string) => fileURLToPath(new URL(`../../docs/${page}`, import.meta.url));
 const code = (text: unknown) => `\`${text}\``;
@@ -57,7 +57,9 @@ it("docs/commands.md has every command with its options", async () => {
 
 it("every event code that the sources log has a meaning, and no other code has", () => {
   const explained = Object.values(eventMeanings).flatMap(Object.keys).sort();
-  expect(explained, "edit test/manual/event-meanings.ts, and run npm run reference").toEqual(loggedCodes());
+  expect(explained, "edit packages/agent/src/core/events/event-meanings.ts, and run npm run reference").toEqual(
+    loggedCodes(),
+  );
 }, 30_000);
 
 it("docs/events.md has every event code", async () => {

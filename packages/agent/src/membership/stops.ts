@@ -1,4 +1,4 @@
-import type { GuestId, HostSummary } from "@berth/claims";
+import type { GuestId, GuestView, HostSummary } from "@berth/claims";
 import { guestWord } from "@berth/model";
 
 type StopState = Pick<HostSummary, "stops">;
@@ -44,6 +44,15 @@ export function stoppedText({ by, until }: Stopped): string {
   const end = new Date(until);
   const local = new Date(end.getTime() - end.getTimezoneOffset() * 60_000);
   return `stopped by ${by} until ${local.toISOString().slice(0, 16).replace("T", " ")}`;
+}
+
+/** Stands for an operator's name where the reader may have no login. */
+export const anyOperator = "an operator";
+
+/** The protocol's reason names the operator of a stop, up to the end of the shutdown that it has begun. */
+export function reasonWithoutOperator({ reason, phase, stoppedBy }: GuestView): string {
+  if (stoppedBy !== undefined) return "it is stopped";
+  return phase === "stopping" || phase === "releasing" ? "it is being stopped or released" : reason;
 }
 
 export function startCommand(guest: GuestId): string {

@@ -131,7 +131,7 @@ const tones = { running: "info", waiting: "warning", done: "success", undone: "n
 
 const finishedMax = 3;
 
-/** Unlike status, it has the last finished jobs too. The page needs no login, so it names no operator. */
+/** Unlike status, it has the last finished jobs too. */
 export function operationTable({ jobs, status }: PageFacts): DataTable<OperationItem> {
   const age = ({ started_at }: OperationItem) => (Date.parse(status.at) - Date.parse(started_at ?? status.at)) / 1_000;
   const rows = [...(status.operations ?? []).filter(({ kind }) => kind !== "job"), ...jobs.map(jobOperation)];

@@ -21,12 +21,7 @@ export function guestPanel(facts: PageFacts): Markup {
     ...(hardware ? detailRows(hardware) : []),
     ...(addresses === "" ? [] : [["Addresses", addresses] as const]),
   ];
-  // An operator's events name people, and the page needs no login.
-  const events = facts
-    .eventsOf(name)
-    .filter(({ code }) => code !== "OPERATOR")
-    .slice(-eventsMax)
-    .reverse();
+  const events = facts.eventsOf(name).slice(-eventsMax).reverse();
   const command = `berth explain guest/${shellWord(name)}${explanation.host === status.host ? "" : ` --on ${explanation.host}`}`;
   const content = html`<p class="conclusion">${explanation.conclusion}</p>${actionSlot(name, copies[0] ? guestActions(copies[0], facts) : [])}${descriptions(rows)}
 <h3 class="pf-v6-c-title pf-m-md">Recent events (UTC)</h3>${events.length === 0 ? html`<p>There are none.</p>` : descriptions(events.map(({ at, text }) => [at.slice(11, 19), prose(text)]))}

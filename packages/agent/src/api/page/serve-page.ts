@@ -4,6 +4,7 @@ import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
 import { explainGuest } from "../../status/views/explain-guest.ts";
 import { guestItems, guestItemsByName } from "../../status/views/fleet-guests.ts";
 import { peerItems } from "../../status/views/fleet-hosts.ts";
+import { memoizePerSnapshot } from "../../status/views/memoize.ts";
 import { changesElsewhere } from "../../status/views/waiting-changes.ts";
 import { agentStatus } from "../agent-status.ts";
 import { withPeerEvents } from "../event-query.ts";
@@ -27,7 +28,8 @@ const patience = { maxAgeMs: 5_000, waitMs: 600 };
 /** In a larger fleet, only the guests that are shown are asked for their use of CPU and memory. */
 const detailedMax = 100;
 
-const recentOutages = new RecentOutages();
+/** The socket and the port have different views of the agent, and so of its events. */
+const recentOutages = memoizePerSnapshot((_agent: RunningAgent) => new RecentOutages());
 
 const style = `page-${digest(pageStyleGzip)}.css`;
 const script = `page-${digest(pageScript)}.js`;
@@ -105,7 +107,7 @@ function pageInput(agent: RunningAgent, snapshot: AgentSnapshot, query: URLSearc
       ),
       ...[...changesElsewhere(snapshot).values()].flat(),
     ],
-    outages: recentOutages.of(snapshot, events, sinceMs),
+    outages: recentOutages(agent).of(snapshot, events, sinceMs),
     explain: (guest) => explainWhereItIs(snapshot, guest),
   };
 }

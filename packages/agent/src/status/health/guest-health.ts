@@ -2,6 +2,7 @@ import { type GuestId, type GuestView, type HostId, type PlacementSnapshot, plan
 import type { HealthCondition, HostHealth } from "@berth/p2p/agent-notice";
 import type { HostContext } from "../../core/host-context.ts";
 import type { HostGuests } from "../../guests/host-guests.ts";
+import { reasonWithoutOperator } from "../../membership/stops.ts";
 import type { DiskAccess } from "../../storage/disk-access.ts";
 import type { PinnedWrites } from "../../storage/fencing/pinned-writes.ts";
 
@@ -58,7 +59,10 @@ export class GuestHealth {
     this.#pauseUntilMs = beganMs + Math.min(pauseMaxMs, pauseFactor * (performance.now() - beganMs));
   }
 
-  #conditionOf({ guest, phase, reason, crashes, trouble = reason }: GuestView): HealthCondition | undefined {
+  #conditionOf(view: GuestView): HealthCondition | undefined {
+    // Peers show these texts on their status pages.
+    const reason = reasonWithoutOperator(view);
+    const { guest, phase, crashes, trouble = reason } = view;
     const fenced = this.#context.pinnedWrites.problemOf(guest);
     if (fenced !== undefined) return { guest, condition: "io-error", why: fenced };
     const domain = this.#context.domains.byName.get(guest);

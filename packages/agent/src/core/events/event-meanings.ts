@@ -1,4 +1,7 @@
-/** The text of docs/events.md, by section. `reference.test.ts` compares the codes with those that the sources log. */
+/**
+ * The text of docs/events.md, by section, and of the events on the page that needs no login. `reference.test.ts`
+ * compares the codes with those that the sources log.
+ */
 export const eventMeanings: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   Guests: {
     ACT_FAILED: "An action on a guest or its images failed.",
