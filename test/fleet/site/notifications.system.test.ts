@@ -86,6 +86,7 @@ test("each side of a partition reports", async () => {
   site.on("h3", "ip link set eth0 down");
   await allGot("h3 lost the lease");
   await allGot("h3 became unreachable");
+  await allGot("h3 could no longer reach a quorum");
   site.on("h3", "ip link set eth0 up");
 });
 

@@ -47,7 +47,9 @@ const rules: { readonly [Name in Field]-?: Rule<Name> } = {
   places: "shown",
   troubles: publicProblems,
   journals: (journals) => mapValues(journals, (events, host) => events.map((event) => publicReport(event, host))),
-  failingReceivers: "shown",
+  // A mail address is an operator's name, and a mail server's error repeats it.
+  failingReceivers: (receivers) =>
+    receivers.map(({ kind }) => ({ kind, target: "not shown", problem: seeCommand("status") })),
   drawbacks: "shown",
   storedOrders: (orders) => orders.map((order) => ({ ...order, operator: anyOperator })),
   pools: "shown",

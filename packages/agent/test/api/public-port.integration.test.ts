@@ -71,6 +71,11 @@ it.each<[string, Partial<AgentSnapshot>, string]>([
     { storedOrders: [{ host: "h3", command: "drain", operator: "zelda", from: "h1", serial: 1, isDone: false }] },
     "execute the drain by an operator",
   ],
+  [
+    "a failing receiver",
+    { failingReceivers: [{ kind: "mail", target: "zelda@example.org", problem: "no mailbox zelda" }] },
+    "h1 cannot send notifications",
+  ],
   ["a job that waits", { jobs: [job("waiting")] }, "berth get jobs"],
   ["a job that failed", { jobs: [job("failed")] }, "berth get jobs"],
   [
