@@ -104,6 +104,8 @@ export function testFailingCopies(faults: readonly StorageFault[], { isFuse }: {
       const reason = async () => (await jobs()).find(({ id }) => !earlier.includes(id))?.reason ?? "";
       await expect.poll(reason, soon).toMatch(storageError);
       await sh(storage.repair());
+      // QEMU never trusts a file again whose flush has failed.
+      if (fault === "flush" && state === "running") await power("near", "stopped");
       if ((await deletion).code !== 0) {
         await runs("near");
         await expect.poll(() => sh("virsh dumpxml near"), soon).toContain("near-vda.first.qcow2");

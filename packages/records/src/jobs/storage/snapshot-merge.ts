@@ -152,7 +152,9 @@ function* mergeRunning(ports: MergePorts, overlay: JobOverlay, release: () => Ta
     if (isDurable) yield* release();
     yield* isDurable ? ports.pivot(overlay) : ports.abortCommit(overlay);
   }
-  if ((yield* depthOf(ports, overlay)) >= 0) throw new Refusal(notMerged(overlay));
+  // After one failed flush through the page cache, a QEMU process fails every flush of that file (block/file-posix.c).
+  if ((yield* depthOf(ports, overlay)) >= 0)
+    throw new Refusal(`${notMerged(overlay)}. If it does, stop the guest, and the job finishes the merge`);
 }
 
 /** Whether a lower overlay has left the guest's chain before all of its data was in the base. */
