@@ -19,6 +19,19 @@ export interface WrittenDisk {
   readonly backing: readonly string[];
 }
 
+export interface StatedImage {
+  readonly source: WrittenDisk["source"];
+  readonly format: string | undefined;
+}
+
+export interface ImageChain {
+  readonly target: string;
+  /** The disk's own image, and then its backing images. */
+  readonly images: readonly StatedImage[];
+  /** Whether an empty `<backingStore/>` ends the list. Otherwise libvirt follows the header of the last image. */
+  readonly isWhole: boolean;
+}
+
 export interface FirmwareLocation {
   readonly kind: "nvram" | "tpm";
   readonly path: string;
@@ -31,13 +44,36 @@ const devicesOf = (domain: XmlElement, name: string) => childrenNamed(childNamed
 /** Omits read-only and `<transient/>` disks, because nothing written to them outlasts the guest's run. */
 export function writtenDisks(domain: XmlElement): readonly WrittenDisk[] {
   return devicesOf(domain, "disk").flatMap((element) => {
-    const disk = readDisk(element);
-    const isKept = ["readonly", "transient"].every((name) => childNamed(element, name) === undefined);
-    if (disk === undefined || !isKept || attributeOf(element, "device") === "cdrom") return [];
-    const { type, place, protocol, servers } = disk;
-    const source = { type, place, servers, ...(protocol !== undefined && { protocol }) };
-    return [{ target: targetOf(element), source, backing: backingOf(element) }];
+    const source = isWritten(element) ? sourceOf(element) : undefined;
+    return source === undefined ? [] : [{ target: targetOf(element), source, backing: backingOf(element) }];
   });
+}
+
+/** Returns the images of each of the {@link writtenDisks}, in the same order. */
+export function writtenChains(domain: XmlElement): readonly ImageChain[] {
+  return devicesOf(domain, "disk").flatMap((disk) => {
+    const images: StatedImage[] = [];
+    let element = isWritten(disk) ? disk : undefined;
+    for (; element !== undefined; element = childNamed(element, "backingStore")) {
+      const source = sourceOf(element);
+      if (source === undefined) break;
+      const format = childNamed(element, element === disk ? "driver" : "format")?.attributes.get("type");
+      images.push({ source, format: format ?? (element === disk ? "raw" : undefined) });
+    }
+    return images.length === 0 ? [] : [{ target: targetOf(disk), images, isWhole: element !== undefined }];
+  });
+}
+
+function isWritten(disk: XmlElement): boolean {
+  const isKept = ["readonly", "transient"].every((name) => childNamed(disk, name) === undefined);
+  return isKept && attributeOf(disk, "device") !== "cdrom";
+}
+
+function sourceOf(image: XmlElement): WrittenDisk["source"] | undefined {
+  const disk = readDisk(image);
+  if (disk === undefined) return undefined;
+  const { type, place, protocol, servers } = disk;
+  return { type, place, servers, ...(protocol !== undefined && { protocol }) };
 }
 
 /** Returns the host directories that a guest writes to: virtiofs and 9p shares, and a container's mounts. */

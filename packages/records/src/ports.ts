@@ -3,6 +3,7 @@
 import type { GuestId, GuestView, HostEvent, HostId } from "@berth/claims";
 import type { FirmwareLocation } from "@berth/domain-xml";
 import type { FoundDisk, FoundFirmware } from "./disks.ts";
+import type { ImageFile, ImageReading } from "./image-sizes.ts";
 import type { GuestHistory } from "./record-extension.ts";
 import type { RecordedDisk, RecordedFirmware, StateRecord } from "./state-record.ts";
 import type { Task, Timers } from "./task.ts";
@@ -39,6 +40,8 @@ export interface DiskPorts {
   backingChain(path: string): Task<readonly string[] | undefined>;
   /** A hash of the whole file, computed once for each version of it. Undefined until it is known. */
   imageDigest(path: string): Task<string | undefined>;
+  /** Reads a bounded part of the file's tables, or with `isThorough` as many as it takes to find a missing end. */
+  readImage(file: ImageFile, isThorough: boolean): Task<ImageReading>;
   /** Writes the firmware files atomically and durably. */
   installFirmware(firmware: RecordedFirmware): Task;
 }

@@ -16,6 +16,19 @@ export interface RecordedShare extends DiskFingerprint {
   readonly mount?: string;
 }
 
+/** An image file as the guest last had it. */
+export interface RecordedSize {
+  readonly format: "raw" | "qcow2";
+  /** The size of the disk in the image. For a raw one it is the length of the file, with any LUKS header. */
+  readonly virtualBytes: number;
+  /** The length of the file during the run, or at its end if `stoppedMs` is set. */
+  readonly fileBytes: number;
+  /** The file's modification time once the guest was stopped. Absent while it runs, and after a failure. */
+  readonly stoppedMs?: number;
+  /** The run has begun on a file that was shorter than its tables, so that this alone prevents no failover. */
+  readonly isShort?: true;
+}
+
 /** libvirt's metadata of a guest's snapshots and backup checkpoints. */
 export interface GuestHistory {
   /** In the driver's encoding. Empty if the guest has neither. */
@@ -49,6 +62,8 @@ export interface RecordExtension {
   readonly mounts?: Readonly<Record<string, string>>;
   /** The backing images of all disks. */
   readonly bases?: readonly RecordedBase[];
+  /** The raw and qcow2 files among the disks and backing images, by path or name. Releases up to 0.5.0 record none. */
+  readonly sizes?: Readonly<Record<string, RecordedSize>>;
   /** Releases up to 0.3.0 record none, but keep those of an earlier record. */
   readonly shares?: readonly RecordedShare[];
   /** The images that the guest was given since its last run. Releases up to 0.4.0 only keep an earlier list. */

@@ -47,6 +47,7 @@ export {
 } from "./image-check.ts";
 export { ImageDigests } from "./image-digests.ts";
 export * as imageFiles from "./image-files.ts";
+export { readImage } from "./image-layouts.ts";
 export {
   backingChain,
   classifyProbed,

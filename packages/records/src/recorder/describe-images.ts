@@ -24,10 +24,17 @@ interface Subject {
   readonly jobs: RunningJobs | undefined;
 }
 
+interface DescribedImages {
+  readonly change: ExtensionChange;
+  /** What this host has at the paths of the disks and backing images, unless it is another file than the recorded one. */
+  readonly identified: ReadonlyMap<string, FoundDisk>;
+  readonly isIncomplete: boolean;
+}
+
 export function* describeImages(
   ports: Pick<DiskPorts, "inspectDisks" | "imageDigest">,
   subject: Subject,
-): Task<{ readonly change: ExtensionChange; readonly isIncomplete: boolean }> {
+): Task<DescribedImages> {
   const { disks, held, jobs } = subject;
   const isCommitting = jobs?.isCommitting === true;
   const backupFiles = [...new Set([...(held?.extension?.backupFiles ?? []), ...(jobs?.backupFiles ?? [])])].slice(
@@ -55,10 +62,15 @@ export function* describeImages(
     bases.push(digest === undefined ? base : { ...base, digest });
   }
   const images = [...disks.map((disk) => ({ ...disk, path: disk.source.place })), ...bases];
-  const mounts = images.flatMap((image) => {
-    const here = found.get(image.path);
-    const mount = here !== undefined && isSameDisk(image, here) ? here.mount : held?.extension?.mounts?.[image.path];
-    return mount === undefined ? [] : [[image.path, mount]];
+  const identified = new Map(
+    images.flatMap((image) => {
+      const here = found.get(image.path);
+      return here !== undefined && isSameDisk(image, here) ? [[image.path, here] as const] : [];
+    }),
+  );
+  const mounts = images.flatMap(({ path }) => {
+    const mount = identified.has(path) ? identified.get(path)?.mount : held?.extension?.mounts?.[path];
+    return mount === undefined ? [] : [[path, mount]];
   });
   const retired = [
     ...(held?.extension?.retired ?? []).filter(({ path }) => !used.has(path)),
@@ -82,6 +94,7 @@ export function* describeImages(
       mounts: Object.fromEntries(mounts),
       isCommitting: isCommitting || undefined,
     },
+    identified,
     isIncomplete,
   };
 }

@@ -25,10 +25,12 @@ import type { RecordedDisk, RecordedFirmware, StateRecord, StoredRecord } from "
 import type { Task } from "../task.ts";
 import { disksOf, uuidIn } from "../written-disks.ts";
 import { describeImages, type ImageOccasion, isOnSameMount, type RunningJobs } from "./describe-images.ts";
+import { keptSizes, runningSizes, type SizePorts } from "./describe-sizes.ts";
 import { unopenedImages } from "./unopened-images.ts";
 
 export interface DescribePorts
-  extends Pick<DiskPorts, "inspectDisks" | "readFirmware" | "backingChain" | "imageDigest"> {
+  extends SizePorts,
+    Pick<DiskPorts, "inspectDisks" | "readFirmware" | "backingChain" | "imageDigest"> {
   readonly records: Pick<RecordStore, "get">;
   /** False for embedded and test guests, which write no data. */
   hasMemory(guest: GuestId): boolean;
@@ -105,6 +107,11 @@ export function* describe(
   const inspection = live === undefined ? late : yield* inspect(ports, live, writtenDisks(live), held, identify);
   const disks = inspection?.disks ?? held?.disks ?? [];
   const images = inspection && (yield* describeImages(ports, { ...inspection, held, occasion, jobs }));
+  const isNewRun = occasion === "new run";
+  const sizes =
+    images !== undefined && live?.attributes.has("id") === true
+      ? yield* runningSizes(ports, { guest, definition: live, found: images.identified, held, isNewRun })
+      : keptSizes(disks, held);
   const unopened = isRunning ? undefined : unopenedImages(disks, held);
   const shares = isRunning ? yield* describeShares(ports, live, held, isSameRun) : held?.extension?.shares;
   const lacksShare = isRunning && shares?.some(({ ids }) => ids.length === 0) === true;
@@ -128,6 +135,7 @@ export function* describe(
       { ...base, disks, firmware, ...addresses },
       {
         ...images?.change,
+        sizes,
         shares,
         unopened,
         ...(isRunning && { detached: undefined }),

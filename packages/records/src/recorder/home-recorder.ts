@@ -193,7 +193,13 @@ export class HomeRecorder {
     const { content } = yield* describe({ ...ports, records }, guest, definitions, { images: "at home" });
     const history = { history: { packed: "", revertsTo: [] }, isHistoryDetached: undefined };
     if (!this.isOff(guest)) throw new Refusal(`${guest} was started meanwhile`);
-    const change = { ...history, off: "stopped", detached: undefined, renamedFrom: undefined } as const;
+    const change = {
+      ...history,
+      off: "stopped",
+      detached: undefined,
+      renamedFrom: undefined,
+      sizes: undefined,
+    } as const;
     yield* this.#deps.writer.commitRestored(extended(content, change), epochFloor);
     this.#removed.delete(guest);
     this.watch(guest);

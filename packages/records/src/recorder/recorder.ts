@@ -8,9 +8,10 @@ import type { RecordStore } from "../record-store.ts";
 import { Refusal } from "../refusal.ts";
 import { isSameValue } from "../same-value.ts";
 import type { RecordedFirmware } from "../state-record.ts";
-import { attempt, immediately, run, type Task, TaskQueues } from "../task.ts";
-import { describe } from "./describe.ts";
+import { attempt, immediately, run, type Task, TaskQueues, within } from "../task.ts";
+import { type Content, describe } from "./describe.ts";
 import type { RunningJobs } from "./describe-images.ts";
+import { finalSizes, resizedGuests } from "./describe-sizes.ts";
 import { HistoryKeeper } from "./history-keeper.ts";
 import { type HomePorts, HomeRecorder } from "./home-recorder.ts";
 import { isGuestLive, type Occasion, type OwnedDefinitions, readDefinitions } from "./read-definitions.ts";
@@ -36,6 +37,8 @@ export const recorderTickMs = 30_000;
 /** Delay before recording, since changes come in bursts. */
 const debounceMs = 20;
 const concurrency = 8;
+/** The release of a stopped guest waits this long for the last sizes of its disks, whose storage may hang. */
+const finalSizesMs = 2_000;
 
 export class Recorder {
   readonly home: HomeRecorder;
@@ -143,6 +146,7 @@ export class Recorder {
     for (const notes of [this.#origins, this.#merged])
       for (const guest of notes.keys())
         if (!this.#ports.guest(guest) && !this.#ports.records.get(guest)) notes.delete(guest);
+    run(attempt(this.#followResizes()));
   }
 
   stop(): void {
@@ -259,7 +263,8 @@ export class Recorder {
       const hasRun = inputs.active !== undefined && { off: undefined, renamedFrom: undefined };
       // The release then requires a record that tells the next owner to ask this host for later changes.
       const isKeptOff = !inputs.isLive && occasion !== "change" && this.home.isKeptOff(guest);
-      const content = extended(described, { ...inputs.history, ...hasRun, ...(isKeptOff && { off: "stopped" }) });
+      const stopped = isKeptOff && ({ off: "stopped", ...(yield* this.#finalSizes(described, occasion)) } as const);
+      const content = extended(described, { ...inputs.history, ...hasRun, ...stopped });
       if (isIncomplete) this.#incomplete.add(guest);
       if (inputs.isLive) this.#watch(guest, changing);
       yield* this.#writer.commit(guest, content, inputs.epoch, occasion === "start");
@@ -268,6 +273,27 @@ export class Recorder {
     } catch (error) {
       this.#inputs.delete(guest);
       throw error;
+    }
+  }
+
+  *#finalSizes(described: Content, occasion: Occasion): Task<ExtensionChange> {
+    let change: ExtensionChange = {};
+    const ports = this.#ports;
+    function* measure(): Task {
+      change = { sizes: yield* finalSizes(ports, described) };
+    }
+    // Only an agent that has seen the run end knows that nobody has had the time to replace the files.
+    if (occasion === "end of run") yield* within(ports, finalSizesMs, measure());
+    return change;
+  }
+
+  *#followResizes(): Task {
+    const running = [...this.#inputs].flatMap(
+      ([guest, { isLive }]) => (isLive && this.#ports.records.get(guest)) || [],
+    );
+    for (const guest of yield* resizedGuests(this.#ports, running)) {
+      this.#inputs.delete(guest);
+      this.request(guest);
     }
   }
 

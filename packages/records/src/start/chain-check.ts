@@ -2,7 +2,7 @@
 
 import { type GuestId, versionHost } from "@berth/claims";
 import type { WrittenDisk } from "@berth/domain-xml";
-import { sourceAt } from "../disks.ts";
+import { type FoundDisk, sourceAt } from "../disks.ts";
 import type { BasePorts, DiskPorts } from "../ports.ts";
 import type { StateRecord, StoredRecord } from "../state-record.ts";
 import { all, type Task } from "../task.ts";
@@ -25,6 +25,13 @@ export interface Overlay {
   readonly path: string;
 }
 
+export interface ChainVerdict {
+  readonly obstacle: string | undefined;
+  readonly overlays?: readonly Overlay[];
+  /** What this host has at the paths of the definition's disks, if the check has got that far. */
+  readonly inspected?: readonly FoundDisk[];
+}
+
 /** Ends the name of an overlay that only keeps the guest from starting while a revert changes its disks. */
 export const barrierSuffix = ".berth-revert";
 
@@ -44,7 +51,7 @@ export function* checkChain(
   record: StoredRecord | undefined,
   xml: string,
   passed?: string,
-): Task<{ readonly obstacle: string | undefined; readonly overlays?: readonly Overlay[] }> {
+): Task<ChainVerdict> {
   const outdated = record && outdatedCopy(record, xml);
   if (outdated !== undefined) return { obstacle: outdated };
   const starting = disksOf(xml);
@@ -70,7 +77,8 @@ export function* checkChain(
   if (barrier !== undefined)
     return { obstacle: `a revert to a snapshot is unfinished, as ${barrier.path} shows`, overlays };
   const named = overlays.map(({ target, path }) => `${path} on its disk ${target}`).join(" and ");
-  return { obstacle: named === "" ? undefined : `it would start below a newer overlay: ${named}`, overlays };
+  if (named === "") return { obstacle: undefined, inspected };
+  return { obstacle: `it would start below a newer overlay: ${named}`, overlays };
 }
 
 export function isBarrier({ path }: Overlay): boolean {

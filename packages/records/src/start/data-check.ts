@@ -22,6 +22,8 @@ export interface StartFacts {
   readonly firmware: readonly FoundFirmware[];
   /** The objections to recorded backing images, whether or not the start would use them. */
   readonly bases?: readonly BaseObstacle[];
+  /** Whether something other than the guest has written one of its recorded images. */
+  readonly hasRewrittenImage?: boolean;
 }
 
 export function staleRecord(held: StateVersion | undefined, required: StateVersion | undefined): string | undefined {

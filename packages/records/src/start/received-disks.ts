@@ -28,7 +28,10 @@ export function withReceivedDisks<Held extends StateRecord>(record: Held, receiv
     return { target: disk.target, source: disk.source, backing: [], shared: copy.shared, ids: copy.ids };
   });
   const bases = record.extension?.bases?.filter(({ path }) => disks.some(({ backing }) => backing.includes(path)));
-  return extended({ ...record, disks }, { bases });
+  // A copy may have another length than its original.
+  const copied = record.disks.filter((disk) => copyOf(disk, record, received)).map(({ source }) => source.place);
+  const sizes = Object.entries(record.extension?.sizes ?? {}).filter(([place]) => !copied.includes(place));
+  return extended({ ...record, disks }, { bases, sizes: Object.fromEntries(sizes) });
 }
 
 /**

@@ -3,9 +3,10 @@
 import { endsWith, type GuestId, type HostId, isRecordCurrent, type StateVersion, versionHost } from "@berth/claims";
 import type { WrittenDisk } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
-import { sourceAt } from "../disks.ts";
+import { type FoundDisk, sourceAt } from "../disks.ts";
 import { displacementObstacle, withRemainingDisplaced } from "../displaced-guests.ts";
 import { inheritedDisk } from "../former-disks.ts";
+import { isRewritten } from "../image-sizes.ts";
 import type { BasePorts, DiskPorts } from "../ports.ts";
 import { Refusal } from "../refusal.ts";
 import { type ShareObstacle, shareObstacle } from "../shares.ts";
@@ -15,6 +16,7 @@ import { all, attempt, type Task, unwrap } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { type BaseObstacle, baseObstacles, withUnrecordedChains } from "./base-check.ts";
 import { type ChainPorts, checkChain, isAboveRecord, isBarrier, type Overlay } from "./chain-check.ts";
+import { type CopyObstacle, copyObstacle } from "./copy-check.ts";
 import { dataFault, dataObstacle, type StartFacts } from "./data-check.ts";
 import { type DiskMoves, diskMoves } from "./disk-moves.ts";
 import { type LeftoverPorts, type Leftovers, leftoversOf } from "./leftovers.ts";
@@ -28,7 +30,7 @@ export interface StartCheckPorts
     MetadataPorts,
     Pick<BasePorts, "guest">,
     ChainPorts,
-    Pick<DiskPorts, "inspectFirmware" | "imageDigest">,
+    Pick<DiskPorts, "inspectFirmware" | "imageDigest" | "readImage">,
     LeftoverPorts {
   readonly records: WaitPorts["records"] & ChainPorts["records"] & MetadataPorts["records"];
 
@@ -71,12 +73,20 @@ interface Acceptance {
   readonly untilMs: number;
 }
 
+/** A definition on which a start has found an incomplete image, with the texts from which it was made. */
+interface RefusedDefinition {
+  readonly xml: string;
+  readonly recorded: string | undefined;
+  readonly stated: string | undefined;
+  readonly untilMs: number;
+}
+
 type Subject = Pick<StartFacts, "record" | "moves">;
 
 /** Lifetime of an unused permission, since the circumstances for which it was given may change. */
 const acceptanceMs = 10 * 60_000;
-/** Looking for overlays reads directories, so the readiness check does it only for this long after a refused start. */
-const overlayWatchMs = 10 * 60_000;
+/** For this long after a refused start, the readiness check also reads directories for overlays, or images' tables. */
+const refusalWatchMs = 10 * 60_000;
 
 export class StartCheck {
   /** The barrier of each revert that libvirt is executing. Its start, which counts as a manual one, passes it. */
@@ -85,6 +95,7 @@ export class StartCheck {
   readonly #accepted = new Map<GuestId, Acceptance>();
   /** Until when the readiness check looks for overlays of a guest, because a start here has found one. */
   readonly #overlaidUntilMs = new Map<GuestId, number>();
+  readonly #refused = new Map<GuestId, RefusedDefinition>();
   /** The starts, by their `acquire`, that may have activated disks themselves. */
   readonly #begun = new WeakSet<Acquire>();
   readonly #disks = new WeakMap<StateRecord, readonly WrittenDisk[]>();
@@ -150,6 +161,7 @@ export class StartCheck {
   onStarted(guest: GuestId): void {
     this.#accepted.delete(guest);
     this.#overlaidUntilMs.delete(guest);
+    this.#refused.delete(guest);
   }
 
   /** Warns if a new policy describes an earlier guest of a running one's name, since no start reveals that. */
@@ -182,7 +194,7 @@ export class StartCheck {
     const { self } = this.#ports;
     const waiver = this.waiver(guest);
     if (waiver === undefined || overlays.some(isBarrier)) {
-      if (overlays.length > 0) this.#overlaidUntilMs.set(guest, this.#ports.nowMs() + overlayWatchMs);
+      if (overlays.length > 0) this.#overlaidUntilMs.set(guest, this.#ports.nowMs() + refusalWatchMs);
       if (overlays.some(isBarrier)) throw new Refusal(`${obstacle}; see \`berth get jobs\``);
       // A peer may have a newer record, which the previous owner sent but never got into the register.
       this.#ports.recordExchange.request([guest]);
@@ -243,10 +255,17 @@ export class StartCheck {
       if (why !== undefined && this.#ports.guest(guest)?.owned !== true)
         obstacles.set(guest, { why, isUnknown: false });
     }
+    const rewritten = [...recorded, ...moved].filter(({ hasRewrittenImage }) => hasRewrittenImage);
+    const suspects = new Map(rewritten.map(({ record, moves }) => [record.guest, moves?.xml ?? record.xml]));
+    for (const guest of guests) {
+      const xml = obstacles.has(guest) ? undefined : (this.#refusedXml(guest) ?? suspects.get(guest));
+      const obstacle = xml === undefined ? undefined : yield* this.#copyObstacle(guest, xml);
+      if (obstacle !== undefined) obstacles.set(guest, obstacle);
+    }
     // Report overlays, or the hosts may pass the guest around and never reach the one whose definition names them.
     for (const { guest, xml } of records) {
       if (obstacles.has(guest) || (this.#overlaidUntilMs.get(guest) ?? 0) <= this.#ports.nowMs()) continue;
-      const { obstacle, overlays = [] } = yield* this.checkChain(guest, xml);
+      const { obstacle, overlays = [] } = yield* checkChain(this.#ports, guest, this.recordOf(guest), xml);
       if (obstacle !== undefined && overlays.length > 0) obstacles.set(guest, { why: obstacle, isUnknown: false });
     }
     return obstacles;
@@ -336,8 +355,33 @@ export class StartCheck {
     return disks.some(({ shared }) => !shared) ? this.#ports.receivedDisks(guest) : undefined;
   }
 
-  checkChain(guest: GuestId, xml: string): Task<StartVerdict> {
-    return checkChain(this.#ports, guest, this.recordOf(guest), xml);
+  /**
+   * Checks the images of the final definition: none may have a newer overlay, or be an incomplete copy.
+   * @param passed the barrier of the revert that this start belongs to
+   */
+  *checkChain(guest: GuestId, xml: string, passed?: string): Task<StartVerdict> {
+    const [ports, record] = [this.#ports, this.recordOf(guest)];
+    const { inspected, ...verdict } = yield* checkChain(ports, guest, record, xml, passed);
+    if (inspected === undefined) return verdict;
+    const obstacle = yield* this.#copyObstacle(guest, xml, inspected);
+    const untilMs = ports.nowMs() + refusalWatchMs;
+    if (obstacle === undefined) this.#refused.delete(guest);
+    else this.#refused.set(guest, { xml, recorded: record?.xml, stated: ports.statedXml(guest), untilMs });
+    return { obstacle: obstacle?.why };
+  }
+
+  #copyObstacle(guest: GuestId, xml: string, tops?: readonly FoundDisk[]): Task<CopyObstacle | undefined> {
+    return copyObstacle(this.#ports, this.recordToStart(guest), xml, tops);
+  }
+
+  /** The definition of a refused start, for as long as the next start would use it too. */
+  #refusedXml(guest: GuestId): string | undefined {
+    const refused = this.#refused.get(guest);
+    if (refused === undefined || this.waiver(guest) !== undefined) return undefined;
+    const isCurrent = refused.recorded === this.recordOf(guest)?.xml && refused.stated === this.#ports.statedXml(guest);
+    if (isCurrent && refused.untilMs > this.#ports.nowMs()) return refused.xml;
+    this.#refused.delete(guest);
+    return undefined;
   }
 
   /** @throws Refusal if the answer is unknown and not waived */
@@ -362,7 +406,7 @@ export class StartCheck {
         : "its definition names backing images below a disk that was copied here as one image";
     this.enforce(guest, { obstacle: obstacle ?? unrestored ?? stacked });
     yield* acquire(xml);
-    this.enforce(guest, yield* checkChain(this.#ports, guest, this.recordOf(guest), xml, this.reverting.get(guest)));
+    this.enforce(guest, yield* this.checkChain(guest, xml, this.reverting.get(guest)));
     this.onStarted(guest);
   }
 
@@ -426,14 +470,21 @@ export class StartCheck {
       this.#disks.set(record, starting);
       // A record that only marks a replica before a start has this host's name, but describes another host's disks.
       const isOwn = record.host === versionHost(this.#ports.self) && (record.applied || record.replicas === undefined);
+      const { bases = [], sizes } = record.extension ?? {};
+      const [tops, below] = [disks.splice(0, record.disks.length), disks.splice(0, bases.length)];
+      const isRewrittenAt = (place: string, { stamp }: FoundDisk) =>
+        sizes?.[place] !== undefined && stamp !== undefined && isRewritten(sizes[place], stamp);
       facts.push({
         record: held,
         expected: record.disks,
         starting: isOwn ? starting : yield* withUnrecordedChains(this.#ports, record, starting),
         moves,
         isOwn,
-        disks: disks.splice(0, record.disks.length),
-        bases: yield* baseObstacles(this.#ports, record, disks.splice(0, record.extension?.bases?.length ?? 0), isOwn),
+        disks: tops,
+        bases: yield* baseObstacles(this.#ports, record, below, isOwn),
+        hasRewrittenImage:
+          record.disks.some(({ source }, index) => isRewrittenAt(source.place, tops[index] as FoundDisk)) ||
+          bases.some(({ path }, index) => isRewrittenAt(path, below[index] as FoundDisk)),
         firmware: firmware.splice(0, record.firmware.length),
       });
     }

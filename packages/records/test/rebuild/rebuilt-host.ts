@@ -89,6 +89,7 @@ export function rebuiltHost(self: string, backup?: SavedGuests, surviving?: Stor
     promisedDisks: () => undefined,
     wantedState: () => "running",
     renames: { formerNames: () => [] },
+    readImage: () => immediately(() => ({ is: "unreadable" })),
     backingChain: () => immediately(() => []),
     inactiveDomains: () => [],
     reachablePeers: () => [],

@@ -1,5 +1,6 @@
 import type { Configuration, GuestView, HostEvent } from "@berth/claims";
 import type { FoundDisk } from "../../src/disks.ts";
+import type { ImageReading } from "../../src/image-sizes.ts";
 import type { LogEntry, PromisedDisks } from "../../src/ports.ts";
 import type { GuestHistory } from "../../src/record-extension.ts";
 import { RecordStore } from "../../src/record-store.ts";
@@ -44,6 +45,8 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     files: new Map<string, FoundDisk>(),
     digests: new Map<string, string>(),
     chains: new Map<string, string[]>(),
+    images: new Map<string, ImageReading>(),
+    capacityBytes: undefined as number | undefined,
     promisedUuid: undefined as string | undefined,
     history: undefined as GuestHistory | undefined,
     jobs: undefined as RunningJobs | undefined,
@@ -104,6 +107,8 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     endStop: () => seen.steps.push("stop ended"),
     backingChain: (path) => immediately(() => world.chains.get(path)),
     imageDigest: (path) => immediately(() => world.digests.get(path)),
+    readImage: ({ path }) => immediately(() => world.images.get(path) ?? { is: "unreadable" }),
+    diskCapacity: () => immediately(() => world.capacityBytes),
     runningJobs: () => immediately(() => world.jobs),
     readHistory: () => immediately(() => world.history),
     installHistory: (_guest, history) =>
@@ -118,7 +123,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
       if (world.inspectMs > 0) yield* sleep(time.timers, world.inspectMs);
       failIf("inspection");
       seen.inspections += 1;
-      return sources.map(({ place }) => world.files.get(place) ?? world.disk);
+      return sources.map(({ place }) => ({ path: place, ...(world.files.get(place) ?? world.disk) }));
     },
     readFirmware: (locations) =>
       immediately(() => {

@@ -1,5 +1,6 @@
 import type { StateVersion } from "@berth/claims";
 import type { FoundDisk, FoundFirmware } from "../../src/disks.ts";
+import type { ImageReading } from "../../src/image-sizes.ts";
 import type { LogEntry, PromisedDisks } from "../../src/ports.ts";
 import type { DefinedDomain } from "../../src/start/leftovers.ts";
 import type { ReceivedDisks } from "../../src/start/received-disks.ts";
@@ -54,6 +55,7 @@ export function startingHost(first?: StoredRecord) {
     isStateDiskFull: false,
     metadata: new Map<string, { unit: string; isLoaded: boolean }>(),
     digests: new Map<string, string>(),
+    images: new Map<string, ImageReading>(),
     inactive: [] as DefinedDomain[],
     reachable: ["h1"],
     wanted: "running" as "running" | "down" | "removed",
@@ -73,6 +75,7 @@ export function startingHost(first?: StoredRecord) {
     installed: [] as RecordedFirmware[],
     appliedPolicies: [] as unknown[],
     inspections: 0,
+    read: [] as string[],
   };
   const step = (text: string) => immediately(() => void seen.steps.push(text));
   const inspect = (paths: readonly string[]) =>
@@ -115,6 +118,11 @@ export function startingHost(first?: StoredRecord) {
     inactiveDomains: () => world.inactive,
     reachablePeers: () => world.reachable,
     imageDigest: (path) => immediately(() => world.digests.get(path)),
+    readImage: ({ path }, isThorough) =>
+      immediately(() => {
+        seen.read.push(isThorough ? `all of ${path}` : path);
+        return world.images.get(path) ?? { is: "read", virtualBytes: 100 };
+      }),
     localStates: {
       obstacles: (guests) =>
         immediately(

@@ -19,6 +19,8 @@ export interface Image {
   overlay?: Image;
   /** Number of the last write that the image contains. */
   generation: number;
+  /** An operator is copying the image back over itself, so that the file lacks its end. */
+  isHalfCopied?: boolean;
 }
 
 /** A file of firmware state on one host. Generation 0 is blank. */

@@ -81,6 +81,7 @@ export function domainPorts(machine: ProcessHost, ports: HostPorts, calls: PortC
     // The model has no snapshot metadata and no block jobs. The differential test covers them on real libvirt.
     readHistory: () => immediately(() => undefined),
     installHistory: () => immediately(() => {}),
+    diskCapacity: () => immediately(() => undefined),
     runningJobs: () => immediately(() => undefined),
     definition: (guest: string, which: "active" | "inactive") => callLibvirt(readMs, () => textOf(guest, which)),
     definitionOf: (guest: string) => callLibvirt(readMs, () => textOf(guest, "inactive")),

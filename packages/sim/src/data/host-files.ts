@@ -4,7 +4,7 @@ import type { FirmwareLocation } from "@berth/domain-xml";
 import type { FoundDisk } from "@berth/records/disks";
 import type { DiskPorts } from "@berth/records/ports";
 import type { RecordedFirmware, StateRecord } from "@berth/records/state-record";
-import { sleep, type Task } from "@berth/records/task";
+import { immediately, sleep, type Task } from "@berth/records/task";
 import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
 import { drbdDevice } from "../replicas/drbd-host.ts";
 import type { GuestData, Image } from "./guest-data.ts";
@@ -19,6 +19,7 @@ const probePollMs = 250;
 const installMs = 10;
 /** The time between two writes, as a file's modification time shows it. */
 const writeMs = 10_000;
+const imageBytes = 1;
 
 const missing: FoundDisk = { status: { is: "missing" }, shared: false, ids: [] };
 const silent: FoundDisk = { status: { is: "unknown", why: "/shared does not respond" }, shared: true, ids: [] };
@@ -50,7 +51,7 @@ export function filePorts(machine: ProcessHost, ports: HostPorts, calls: PortCal
     if (image.isShared && storage.lostMs !== undefined) return silent;
     const file = {
       mount: image.isShared ? "/shared" : "/",
-      stamp: { bytes: 1, modifiedMs: image.generation * writeMs },
+      stamp: { bytes: image.isHalfCopied ? 0 : imageBytes, modifiedMs: image.generation * writeMs },
     };
     return { ...found(path, image.inode, image.isShared), ...file };
   }
@@ -90,6 +91,12 @@ export function filePorts(machine: ProcessHost, ports: HostPorts, calls: PortCal
     },
     backingChain: (path) => probe([path], () => chainOf(imageAt(path)?.backing).map((image) => image.path)),
     imageDigest: (path) => probe([path], () => imageAt(path)?.generation.toString()),
+    readImage: ({ stamp }) =>
+      immediately(() => {
+        const isShort = stamp.bytes < imageBytes && ports.flaws.overlooksMissingEnd !== true;
+        const shortfall = isShort && { shortfall: { neededBytes: imageBytes, mayBeUnsynced: false } };
+        return { is: "read", virtualBytes: imageBytes, ...shortfall };
+      }),
     inspectFirmware: (locations) => calls.perform(probeMs, () => locations.map(inspectNvram)),
     readFirmware: (locations) => calls.perform(probeMs, () => locations.flatMap(readNvram)),
     installFirmware: (nvram) =>

@@ -29,6 +29,19 @@ export const dataFaults = {
       oracle.changedWhileOff(machine, image);
     }
   },
+  "half-copy": ({ guest, forMs }, { fleet }) => {
+    const oracle = fleet.oracle.data.get(guestName(fleet, guest));
+    const image = oracle?.lastWrite?.image;
+    // No check can protect a start that is already under way.
+    const isOff = (name: string) =>
+      typeof fleet.oracle.claims.owner(name)?.value.owner !== "string" &&
+      fleet.machines.every(({ hypervisor }) => !hypervisor.processes.has(name));
+    if (image === undefined || image.isHalfCopied) return;
+    if (![...fleet.oracle.data].every(([name, each]) => each !== oracle || isOff(name))) return;
+    during(fleet, forMs, "the copy is complete", (by) => {
+      image.isHalfCopied = by > 0;
+    });
+  },
   "slow-records": ({ hosts, slowMs, forMs }, { fleet }) =>
     during(fleet, forMs, "", (by) => {
       for (const host of hosts) fleet.machineAt(host).disk.recordSlowMs = by > 0 ? slowMs : 0;

@@ -142,6 +142,8 @@ export interface FaultShapes {
   readonly "definition-edit": { readonly guest: number };
   /** While the guest is off, an operator moves its disk or restores its firmware state on the host that last ran it. */
   readonly "offline-change": { readonly guest: number; readonly what: "disk" | "firmware" };
+  /** While the guest is off, an operator copies its disk back over itself, which takes `forMs`. */
+  readonly "half-copy": Lasting & { readonly guest: number };
   /** Each write of a state record takes `slowMs` longer. The protocol's own writes are not affected. */
   readonly "slow-records": Lasting & { readonly hosts: readonly number[]; readonly slowMs: number };
   readonly "failing-records": Lasting & { readonly hosts: readonly number[] };

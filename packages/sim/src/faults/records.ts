@@ -47,6 +47,11 @@ export function withOfflineChanges(spec: FleetSpec, window: RecordWindow): Fleet
   return withEpisodes(spec, window, Prng.stream(spec.seed, "offline changes"), [changeWhileOff, overlayElsewhere]);
 }
 
+/** Adds copies of stopped guests' disks that are still running, or were given up, when the guest is to start again. */
+export function withHalfCopies(spec: FleetSpec, window: RecordWindow): FleetSpec {
+  return withEpisodes(spec, window, Prng.stream(spec.seed, "half copies"), [copyWhileOff]);
+}
+
 function withEpisodes(spec: FleetSpec, window: RecordWindow, random: Prng, episodes: readonly Episode[]): FleetSpec {
   const chosen = spec.guests.flatMap(({ data }, index) => (data === undefined ? [] : [index]));
   if (chosen.length === 0) return spec;
@@ -120,6 +125,15 @@ function changeWhileOff({ random, spec, guest, atMs }: Draw): Fault[] {
     { atMs: atMs + 10_000, kind: "offline-change", guest, what: random.pick(["disk", "firmware"] as const) },
     { atMs: atMs + 20_000, kind: "class", guest, hosts: [random.pick(hosts)] },
     { atMs: atMs + 24_000, kind: "policy", guest, wanted: "running" },
+  ];
+}
+
+function copyWhileOff({ random, times, guest, atMs }: Draw): Fault[] {
+  const forMs = random.chance(0.3) ? forEverMs : 5_000 + randomDuration(random, times);
+  return [
+    { atMs, kind: "policy", guest, wanted: "down" },
+    { atMs: atMs + 10_000, kind: "half-copy", guest, forMs },
+    { atMs: atMs + 10_000 + random.pick([1, 500, 4_000]), kind: "policy", guest, wanted: "running" },
   ];
 }
 

@@ -97,6 +97,7 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   "failing-records": (f, n) => `state records cannot be written on ${n.hosts(f.hosts)}, for ${seconds(f.forMs)}`,
   "disk-move": (f, n) => `an operator moves the disk of ${n.guest(f.guest)} to ${f.to} storage`,
   "firmware-write": (f, n) => `${n.guest(f.guest)} writes its firmware state`,
+  "half-copy": (f, n) => `an operator copies the disk of ${n.guest(f.guest)} back, for ${seconds(f.forMs)}`,
   "stale-copy": (f, n) => `${n.host(f.host)} has a copy of the disk of ${n.guest(f.guest)}, for ${seconds(f.forMs)}`,
   lacks: (f, n) => `${n.host(f.host)} lacks the bridge of ${n.guest(f.guest)}, for ${seconds(f.forMs)}`,
   "link-cut": (f, n) => `the link between the replicas of ${n.guest(f.guest)} is down, for ${seconds(f.forMs)}`,

@@ -52,6 +52,8 @@ export interface LoopFlaws {
   readonly recordsClaimLate?: boolean;
   /** Acts on a fence handler's request although this host does not own the guest. */
   readonly marksUnclaimed?: boolean;
+  /** Does not notice that an image file is shorter than its tables. */
+  readonly overlooksMissingEnd?: boolean;
 }
 
 export const productionBuilds: Builds = {

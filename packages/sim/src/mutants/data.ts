@@ -3,7 +3,7 @@ import type { DataSpec } from "../data/guest-data.ts";
 import { type Fault, forEverMs } from "../faults/faults.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import { anyHost, directedFleet, withVariedTimings } from "./directed-fleet.ts";
-import { type Mutant, withRules } from "./mutant.ts";
+import { type Mutant, mutant, withRules } from "./mutant.ts";
 
 const { placement } = productionRules;
 
@@ -147,6 +147,13 @@ export const dataMutants: readonly Mutant[] = [
     },
     { awaitsDiskRecord: () => false },
   ),
+  {
+    ...mutant(
+      { name: "starts-on-half-copy", weakens: "a guest starts on an image that lacks its end", seeds: 0 },
+      { loop: { overlooksMissingEnd: true } },
+    ),
+    scenarios: ["half-copied-disk"],
+  },
   withRules(
     {
       name: "claims-despite-obstacle",

@@ -134,6 +134,8 @@ export class DataOracle {
     const isBoot = process.executions <= 1 && process.restoredFrom === undefined;
     const isAccepted = isBoot && (this.#accepted.delete(machine) || this.#isOtherDataRecorded);
     this.#isOtherDataRecorded = false;
+    if (image.isHalfCopied && !isAccepted)
+      this.#deps.report("STALE_DATA", `${process.guest} executes on ${machine.name} with half of ${image.path}`);
     if (isStale && isAccepted) this.#changedMs = [undefined];
     else if (isStale && this.isInWindow && !isLostByRelease) {
       this.#figures.staleInWindow += 1;
@@ -252,7 +254,7 @@ export class DataOracle {
   }
 
   #hasImage(node: number, image: Image): boolean {
-    return this.data.at(node, image.path) === image && this.data.hasBackingOf(node, image);
+    return this.data.at(node, image.path) === image && !image.isHalfCopied && this.data.hasBackingOf(node, image);
   }
 
   #write(machine: Machine, image: Image, process?: GuestProcess): Write {

@@ -181,6 +181,7 @@ const readers: Readonly<Record<FaultBody["kind"], (tokens: Tokens) => FaultBody>
   "failing-records": (w) => ({ kind: "failing-records", hosts: w.nodes(), forMs: w.forMs() }),
   "disk-move": (w) => ({ kind: "disk-move", guest: w.guest(), to: w.storage() }),
   "firmware-write": (w) => ({ kind: "firmware-write", guest: w.guest() }),
+  "half-copy": (w) => ({ kind: "half-copy", guest: w.guest(), forMs: w.forMs() }),
   "stale-copy": (w) => ({ kind: "stale-copy", host: w.node(), guest: w.guest(), forMs: w.forMs() }),
   "link-cut": (w) => ({ kind: "link-cut", guest: w.guest(), forMs: w.forMs() }),
   "replica-fails": (w) => ({ kind: "replica-fails", guest: w.guest(), host: w.node(), forMs: w.forMs() }),

@@ -14,7 +14,7 @@ import { withContestedPin, withPinnedGuests } from "../faults/pins.ts";
 import { type FaultTimes, generateFaults, randomDuration, withoutCollisions } from "../faults/plan.ts";
 import { withProfileChanges } from "../faults/profile-changes.ts";
 import { withRareFault } from "../faults/rare.ts";
-import { withOfflineChanges, withRecordFaults } from "../faults/records.ts";
+import { withHalfCopies, withOfflineChanges, withRecordFaults } from "../faults/records.ts";
 import { withReplicas } from "../faults/replicas.ts";
 import { withEventsAfterReset } from "../faults/resets.ts";
 import { withReusedNames } from "../faults/reused-names.ts";
@@ -96,7 +96,8 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const changed =
     options.data === true ? withRecordFaults(withData(maintained, window, isOffline), window) : maintained;
   const recorded = isOffline ? withOfflineChanges(changed, window) : changed;
-  const probed = options.stores === true ? withLostStores(recorded, window) : recorded;
+  const copied = options.halfCopies === true ? withHalfCopies(recorded, window) : recorded;
+  const probed = options.stores === true ? withLostStores(copied, window) : copied;
   const replicated = options.replicas === true ? withReplicas(probed, window) : probed;
   const former = options.former === true ? withFormerGuests(replicated, window) : replicated;
   const blocked = options.blocked === true ? withBlockedProtocols(former, window) : former;

@@ -10,6 +10,7 @@ const additions = {
   maintenance: "live migrations, holds and profile changes",
   data: "snapshots, disk moves, stale copies, missing prerequisites and failing records",
   offlineChanges: "changes to guests that are off, and renames of guests with data (needs --data)",
+  halfCopies: "guests that are to start while their disk is being copied back (needs --data)",
   pins: "pinned claims, one of which policy moves while its host is cut off",
   adoption: "a late, stalled or isolated host during an adoption",
   former: "guests that leave policy and return after their registers were deleted",

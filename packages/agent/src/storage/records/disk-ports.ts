@@ -1,5 +1,5 @@
 import type { DiskPorts } from "@berth/records/ports";
-import { backingChain, diskHost, type ImageDigests, inspectDisks } from "@berth/storage";
+import { backingChain, diskHost, type ImageDigests, inspectDisks, readImage } from "@berth/storage";
 import type { HostContext } from "../../core/host-context.ts";
 import { taskOf } from "../../core/tasks.ts";
 import { inspectFirmware, installFirmware, readFirmware } from "./firmware-state.ts";
@@ -16,6 +16,7 @@ export function hostDiskPorts({ home, policy, imageDigests }: DiskDependencies):
     readFirmware: (locations) => taskOf(() => readFirmware(locations, host(), home.self)),
     backingChain: (path) => taskOf(() => backingChain(path, host())),
     imageDigest: (path) => taskOf(() => imageDigests.of(path, host())),
+    readImage: (file, isThorough) => taskOf(() => readImage(file, isThorough, host())),
     installFirmware: (firmware) => taskOf(() => installFirmware(firmware)),
   };
 }

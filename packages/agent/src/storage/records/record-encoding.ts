@@ -2,6 +2,7 @@
  * Earlier releases reject a record with an unknown field, but store and forward a comment at the end of its definition.
  * A record's extension is therefore such a comment on disk and on the wire, and is complete whichever host relayed it.
  */
+import type { StateVersion } from "@berth/claims";
 import type { RecordExtension } from "@berth/records/record-extension";
 import type { StateRecord } from "@berth/records/state-record";
 import { z } from "zod";
@@ -27,9 +28,18 @@ const displaced = z.object({
   firmware: texts,
   intactOn: z.enum(["any host", "its host", "no host"]),
 });
-const extensionSchema: z.ZodType<RecordExtension> = z.looseObject({
+const size = z.object({
+  format: z.enum(["raw", "qcow2"]),
+  virtualBytes: z.number(),
+  fileBytes: z.number(),
+  stoppedMs: z.number().exactOptional(),
+  isShort: flag,
+});
+const extensionSchema: z.ZodType<RecordExtension & { readonly sizesOf?: string }> = z.looseObject({
   mounts: z.record(text, text).exactOptional(),
   bases: z.array(base).exactOptional(),
+  sizes: z.record(text, size).exactOptional(),
+  sizesOf: text.exactOptional(),
   shares: z.array(identified.extend({ mount: text.exactOptional() })).exactOptional(),
   unopened: texts.exactOptional(),
   detached: texts.exactOptional(),
@@ -48,10 +58,17 @@ const extensionSchema: z.ZodType<RecordExtension> = z.looseObject({
   deletedEpoch: z.int().exactOptional(),
 });
 
+/**
+ * Release 0.5.0 copies the parts that it does not know into its own records, where sizes would outlast the shrinking of
+ * a disk. So `sizesOf` names the one version of the record for which they are valid.
+ */
+const versionOf = ({ epoch, serial, host }: StateVersion) => `${epoch}.${serial}.${host}`;
+
 export function encodeRecord<Record extends StateRecord>({ extension, ...record }: Record) {
   if (extension === undefined) return record;
+  const parts = { ...extension, ...(extension.sizes && { sizesOf: versionOf(record) }) };
   // A comment may not contain two hyphens in a row, and a quoted element must not look like one of the definition.
-  const json = JSON.stringify(extension).replaceAll("--", "\\u002d\\u002d").replaceAll("<", "\\u003c");
+  const json = JSON.stringify(parts).replaceAll("--", "\\u002d\\u002d").replaceAll("<", "\\u003c");
   return { ...record, xml: record.xml + opening + json + closing };
 }
 
@@ -60,7 +77,9 @@ export function decodeRecord<Record extends StateRecord>(record: Record): Record
   const at = record.xml.endsWith(closing) ? record.xml.lastIndexOf(opening) : -1;
   if (at < 0) return record;
   try {
-    const extension = extensionSchema.parse(JSON.parse(record.xml.slice(at + opening.length, -closing.length)));
+    const json = record.xml.slice(at + opening.length, -closing.length);
+    const { sizes, sizesOf, ...others } = extensionSchema.parse(JSON.parse(json));
+    const extension = sizes !== undefined && sizesOf === versionOf(record) ? { ...others, sizes } : others;
     return { ...record, xml: record.xml.slice(0, at), extension };
   } catch {
     return record;

@@ -3,6 +3,7 @@
 import { hash } from "node:crypto";
 import { type FSWatcher, watch } from "node:fs";
 import type { GuestId, RecordedReplicas } from "@berth/claims";
+import { GuestImages } from "@berth/drivers/libvirt/guest-images";
 import { isActive, type Observation } from "@berth/model";
 import { Recorder, recorderTickMs } from "@berth/records/recorder/recorder";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -27,7 +28,7 @@ interface Dependencies
     DiskDependencies {
   readonly metadata: Pick<GuestMetadata, "ports">;
   readonly protocol: Pick<ProtocolLoop, "handle">;
-  readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory">;
+  readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory" | "uriOf">;
   readonly records: StateRecordStore;
   readonly recordExchange: Pick<RecordExchange, "publish" | "machine">;
 }
@@ -64,6 +65,7 @@ export class StateRecorder implements Service {
       hasMemory: (guest) => hypervisors.hasMemory(guest),
       isActive: (guest) => isActive(domains.byName.get(guest)?.state ?? "shutoff"),
       definition: (guest, which) => taskOf(() => this.#definition(guest, which)),
+      diskCapacity: (guest, target) => taskOf(() => this.#diskCapacity(guest, target).catch(() => undefined)),
       appliedPolicy: (uuid) => applied.get(uuid),
       digest: (text) => hash("sha256", text, "base64"),
       ownAddresses: ownIpAddresses,
@@ -128,6 +130,15 @@ export class StateRecorder implements Service {
     isRetained?: (resource: string) => boolean,
   ): Promise<void> {
     return promiseOf(this.machine.amendReplicas(guest, () => taskOf(find), isRetained));
+  }
+
+  async #diskCapacity(guest: GuestId, target: string): Promise<number | undefined> {
+    const uri = this.#deps.hypervisors.uriOf(guest);
+    if (!uri.startsWith("qemu")) return undefined;
+    await using images = await GuestImages.open(uri, guest);
+    const bytes = await images.capacityBytes(target);
+    // For a guest that has stopped meanwhile, libvirt has measured the file.
+    return (await images.isActive()) ? bytes : undefined;
   }
 
   async #definition(guest: GuestId, which: "active" | "inactive"): Promise<string | undefined> {

@@ -22,3 +22,13 @@ test.each(["", "<!--berth-state 2 {}-->", '<!--berth-state 1 {"bases":3}-->'])(
     expect(encodeRecord(decodeRecord(record))).toEqual(record);
   },
 );
+
+test("sizes survive a relay, but not a newer record into which release 0.5.0 has copied them", () => {
+  const sizes = { "/vm/db": { format: "raw", virtualBytes: 9, fileBytes: 9 } } as const;
+  const record = { ...plain, extension: { sizes, unchecked: ["tpm"] } };
+  expect(decodeRecord(encodeRecord(record))).toEqual(record);
+  for (const version of [{ epoch: 2 }, { serial: 2 }, { host: "h2" }])
+    expect(decodeRecord<StateRecord>({ ...encodeRecord(record), ...version }).extension).toEqual({
+      unchecked: ["tpm"],
+    });
+});
