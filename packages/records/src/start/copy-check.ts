@@ -70,7 +70,7 @@ function* examine(
   // A header need not name the format of its backing file. A file of another format then reads as `unreadable`.
   const format = checkedFormat(image.format ?? size?.format ?? "qcow2");
   if (path === undefined || stamp === undefined || format === undefined) return {};
-  const incomplete = (fact: string) => ({ problem: `is incomplete: ${fact}; let its copy finish, or copy it again` });
+  const incomplete = (fact: string) => ({ problem: `is incomplete: ${fact}; finish or repeat its copy` });
   if (format === "raw" && size !== undefined && stamp.bytes < size.virtualBytes)
     return incomplete(`it has ${stamp.bytes} of the ${size.virtualBytes} bytes that the guest last had`);
   const isForeign = size !== undefined && isRewritten(size, stamp);

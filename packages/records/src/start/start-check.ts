@@ -260,7 +260,10 @@ export class StartCheck {
     for (const guest of guests) {
       const xml = obstacles.has(guest) ? undefined : (this.#refusedXml(guest) ?? suspects.get(guest));
       const obstacle = xml === undefined ? undefined : yield* this.#copyObstacle(guest, xml);
-      if (obstacle !== undefined) obstacles.set(guest, obstacle);
+      if (obstacle === undefined) continue;
+      // No host tries a start then, so no refusal would name the remedy for a disk that was shrunk on purpose.
+      const remedy = obstacle.isUnknown ? "" : `, or run \`berth accept-data ${guestWord(guest)}\``;
+      obstacles.set(guest, { ...obstacle, why: obstacle.why + remedy });
     }
     // Report overlays, or the hosts may pass the guest around and never reach the one whose definition names them.
     for (const { guest, xml } of records) {

@@ -37,7 +37,7 @@ describe("a raw disk", () => {
   test("that is shorter than recorded keeps the guest off, and the refusal names the file and the remedies", () => {
     const { start, seen } = host("raw", raw, file(99));
     expect(start).toThrow(
-      "its disk /vm/db is incomplete: it has 99 of the 100 bytes that the guest last had; let its copy finish, or copy it again; `berth accept-data db1` on h2 starts it with the data there",
+      "its disk /vm/db is incomplete: it has 99 of the 100 bytes that the guest last had; finish or repeat its copy; `berth accept-data db1` on h2 starts it with the data there",
     );
     expect(seen.steps).not.toContain("start /vm/db");
   });
@@ -194,7 +194,11 @@ test("a start by hand is refused too", () => {
 describe("readiness", () => {
   test("reports a rewritten disk as a start would, until its copy is complete", () => {
     const { world, forecast, obstacle } = host("qcow2", stopped, file(20), short);
-    expect(forecast()).toEqual({ why: obstacle(), source: "/vm/db", isUnknown: false });
+    expect(forecast()).toEqual({
+      why: `${obstacle()}, or run \`berth accept-data db1\``,
+      source: "/vm/db",
+      isUnknown: false,
+    });
     world.images.set("/vm/db", { is: "unknown", why: "/vm does not respond" });
     expect(forecast()).toMatchObject({
       why: "its disk /vm/db cannot be checked: /vm does not respond",
@@ -214,7 +218,8 @@ describe("readiness", () => {
     (end) => {
       const { world, check, advance, forecast, obstacle } = host("qcow2", undefined, file(20), short);
       world.records.clear();
-      expect(obstacle()).toEqual(forecast()?.why ?? "no forecast");
+      expect([forecast(), obstacle()]).toEqual([undefined, expect.stringContaining("is incomplete")]);
+      expect(forecast()?.why).toContain("is incomplete");
       if (end === "policy changes") world.stated = domain("qcow2", "/vm/other");
       else if (end === "data is accepted") check.accept("db1", "ann", false);
       else advance(600_000);
