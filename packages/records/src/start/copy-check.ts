@@ -64,12 +64,12 @@ function* chainObstacle(
 function* examine(
   ports: CopyPorts,
   image: StatedImage,
-  { path, inode, stamp }: FoundDisk,
+  { path = image.source.place, inode, stamp }: FoundDisk,
   size: RecordedSize | undefined,
 ): Task<Finding> {
   // A header need not name the format of its backing file. A file of another format then reads as `unreadable`.
   const format = checkedFormat(image.format ?? size?.format ?? "qcow2");
-  if (path === undefined || stamp === undefined || format === undefined) return {};
+  if (stamp === undefined || format === undefined) return {};
   const incomplete = (fact: string) => ({ problem: `is incomplete: ${fact}; finish or repeat its copy` });
   if (format === "raw" && size !== undefined && stamp.bytes < size.virtualBytes)
     return incomplete(`it has ${stamp.bytes} of the ${size.virtualBytes} bytes that the guest last had`);
@@ -78,9 +78,8 @@ function* examine(
   const file: ImageFile = { path, inode, stamp, format };
   const layout = yield* ports.readImage(file, isForeign);
   if (layout.is === "unknown") return { problem: `cannot be checked: ${layout.why}`, isUnknown: true };
-  if (layout.is === "unreadable") return {};
-  // A crash can leave the weaker signs too, so they count only in a file that the guest has not left like this.
-  const { shortfall, isUnfinished, backing } = layout;
+  const { shortfall, isUnfinished, backing }: Partial<ImageLayout> = layout.is === "read" ? layout : {};
+  // A crash can leave the weaker signs too, so they count only if something other than the guest has written the file.
   if (shortfall !== undefined && (isForeign || !(shortfall.mayBeUnsynced || size?.isShort)))
     return incomplete(`it has ${stamp.bytes} bytes, and its qcow2 tables need at least ${shortfall.neededBytes}`);
   if (isUnfinished && isForeign) return incomplete("the tool that last wrote it has not reached its end");

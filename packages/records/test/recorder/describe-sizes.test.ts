@@ -30,6 +30,8 @@ describe("the recorded size of a running guest's raw disk", () => {
   test("stays while its storage does not respond, and when it becomes a backing image", () => {
     const { world, use, extension } = running();
     world.files.set("/vm/db", { status: { is: "unknown", why: "no response" }, shared: false, ids: [] });
+    use(domainXml({ more: "<serial>edited</serial>" }));
+    expect(extension()?.sizes).toEqual({ "/vm/db": raw(9) });
     use(chain("/vm/overlay", "/vm/db").replace('<source file="/vm/db"/>', '<format type="raw"/>$&'));
     expect(extension()?.sizes?.["/vm/db"]).toEqual(raw(9));
   });
@@ -54,8 +56,8 @@ describe("a stop", () => {
     return host.extension()?.sizes?.["/vm/db"];
   }
 
-  test("records the last size and the time of the last write", () => {
-    expect(stopWith(sized(20, "db", 7))).toEqual({ ...raw(20), stoppedMs: 7 });
+  test.each([9, 20])("records the last size, %s, and the time of the last write", (bytes) => {
+    expect(stopWith(sized(bytes, "db", 7))).toEqual({ ...raw(bytes), stoppedMs: 7 });
   });
 
   test("records neither for a file that is already being replaced, or for a guest that has crashed", () => {

@@ -113,6 +113,11 @@ describe("a qcow2 disk", () => {
   });
 });
 
+test("a file of another format is not read", () => {
+  const { obstacle, seen } = host("vmdk", undefined, file(9), short);
+  expect([obstacle(), seen.read]).toEqual([undefined, []]);
+});
+
 describe("a backing image", () => {
   const stating = (below: string) =>
     `<backingStore type='file'><format type='qcow2'/><source file='/vm/base'/>${below}</backingStore>`;
