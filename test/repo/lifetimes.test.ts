@@ -80,7 +80,7 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     recorder#incomplete recorder#inputs recorder#merged recorder#origins recorder#problems recorder#watches
     recording-gate#active recording-gate#awaited recording-gate#failedStarts recording-gate#surrendered
     rejoiner#problems rejoiner#running replica-keeper#cleared replica-keeper#observing replica-keeper#promoting
-    replica-keeper#watched run-details#queries standby-guests#listed start-check#overlaidUntilMs
+    replica-keeper#watched run-details#queries standby-guests#listed start-check#overlaidUntilMs start-check#refused
     start-check#reverting state-recorder#aboutToCommit stop-commands#pending store-prober#guests vacancy#tookMs
     work-queue#dirty`,
   "under no name": `

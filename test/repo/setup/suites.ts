@@ -81,7 +81,9 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   },
   disks: {
     description: "every command that can delete data, and the backup recipe, judged by the contents of the disks",
-    files: ["test/fleet/disks/{backup,commands,dissolve,failover,interruptions,reused-names,volumes}.system.test.ts"],
+    files: [
+      "test/fleet/disks/{backup,commands,dissolve,failover,half-copies,interruptions,reused-names,volumes}.system.test.ts",
+    ],
     needs: ["libvirt", "fuse", "virtnbdbackup"],
   },
   editor: {
