@@ -64,6 +64,9 @@ it("stopped guests stay off on half a disk, say why, and start once the copies a
   for (const guest of ["plain", "packed"] as const) await stop(guest);
   await sh(`qemu-img convert -c -O qcow2 packed.disk packed.saved; head -c 4M packed.saved > packed.disk
     mv plain.disk plain.saved; head -c 4M plain.saved > plain.disk; chmod 666 plain.disk`);
+  for (const line of ["set plain --disk 16M", "snapshot create plain half", "clone packed twin --down"])
+    expect(await output(fleet.host("h1"), `${line} --yes`)).toContain("is incomplete");
+  expect(await sh("stat -c %s plain.disk")).toMatch(/^4194304\s*$/);
   for (const guest of ["plain", "packed"]) await berth(fleet.host("h3"), `start ${guest} --no-wait`);
   const status = () => output(fleet.host("h3"), "status");
   await expect.poll(status, patiently).toContain(`plain.disk is incomplete: it has 4194304 of the 8388608 bytes`);

@@ -14,7 +14,7 @@ import type { StateRecordStore } from "../storage/records/state-record-store.ts"
 interface DetailsDependencies {
   readonly moves: { readonly rpc: Pick<MigrationRpc, "call" | "register"> };
   readonly records: Pick<StateRecordStore, "get" | "guests">;
-  readonly startCheck: Pick<StartCheck, "recordOf" | "dataObstacles" | "reverting">;
+  readonly startCheck: Pick<StartCheck, "recordOf" | "dataObstacles" | "incompleteCopy" | "reverting">;
 }
 
 /** `host` runs the guest, ran it last, or has it before its first run. `unknown` says why there are no details. */

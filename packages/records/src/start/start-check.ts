@@ -373,6 +373,12 @@ export class StartCheck {
     return { obstacle: obstacle?.why };
   }
 
+  /** Says which image of a guest that is off is an incomplete copy, unless an operator has accepted its data. */
+  *incompleteCopy(guest: GuestId, xml: string): Task<string | undefined> {
+    const obstacle = this.waiver(guest) === undefined ? yield* this.#copyObstacle(guest, xml) : undefined;
+    return obstacle?.isUnknown === false ? obstacle.why : undefined;
+  }
+
   #copyObstacle(guest: GuestId, xml: string, tops?: readonly FoundDisk[]): Task<CopyObstacle | undefined> {
     return copyObstacle(this.#ports, this.recordToStart(guest), xml, tops);
   }

@@ -190,6 +190,17 @@ test("accepted data starts on an incomplete disk, with a warning", () => {
   expect(seen.logs).toMatchObject([{ code: "GUEST_OTHER_DATA", text: expect.stringContaining("is incomplete") }]);
 });
 
+test("a job learns of an incomplete copy, but not of one that is accepted or cannot be checked", () => {
+  const { world, check, finish } = host("qcow2", stopped, file(20), short);
+  const why = () => finish(check.incompleteCopy("db1", domain("qcow2")));
+  expect(why()).toContain("its disk /vm/db is incomplete");
+  world.images.set("/vm/db", { is: "unknown", why: "/vm does not respond" });
+  expect(why()).toBeUndefined();
+  world.images.set("/vm/db", short);
+  check.accept("db1", "ann", false);
+  expect(why()).toBeUndefined();
+});
+
 test("a start by hand is refused too", () => {
   const { world, check, finish, acquire } = host("raw", raw, file(50));
   world.records.set("db1", onDisk({ ...world.records.get("db1"), applied: true }));

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { GuestId } from "@berth/claims";
+import { writeXml } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
 import { promiseOf } from "../../core/tasks.ts";
 import { defineFirst, dropDetachedDisks, nextDefinition } from "../../guests/definitions/next-definition.ts";
@@ -46,6 +47,9 @@ const snapshotPlanners = {
   "delete-snapshot": deleteSnapshot,
 };
 
+/** These tasks would turn half a disk into one that looks complete. */
+const usesDisks = new Set<GuestTask["kind"]>(["grow-disk", "clone", "move-disk", "create-snapshot", "delete-snapshot"]);
+
 /** How soon the copy of a guest that is off ends once the guest is to start. Its lock would keep the guest off. */
 const watchMs = 100;
 
@@ -72,6 +76,7 @@ export async function withPlannedTask<Result>(
   await redefine(deps, guest);
   await using running = await openIfActive(deps, guest);
   await requireSettled(deps, guest, running !== undefined);
+  if (running === undefined && usesDisks.has(task.kind)) await requireCompleteDisks(deps, guest);
   if (task.kind === "create-snapshot" || task.kind === "revert-snapshot" || task.kind === "delete-snapshot") {
     await defineFirst(deps, guest, "libvirt keeps snapshots only for a domain");
     const later = running === undefined ? await dropDetachedDisks(deps, guest) : [];
@@ -121,6 +126,12 @@ async function requireSettled(deps: TaskDependencies, guest: GuestId, isActive: 
   if (isActive || deps.startCheck.recordOf(guest) !== undefined) return;
   const elsewhere = (await promiseOf(deps.startCheck.dataObstacles([guest]))).get(guest);
   if (elsewhere !== undefined) throw refusal(`the state of ${guest} is not here: ${elsewhere.why}`);
+}
+
+async function requireCompleteDisks(deps: TaskDependencies, guest: GuestId): Promise<void> {
+  const next = await nextDefinition(deps, guest);
+  const why = next && (await promiseOf(deps.startCheck.incompleteCopy(guest, writeXml(next))));
+  if (why !== undefined) throw refusal(`${guest} cannot be used as it is, because ${why}`);
 }
 
 async function run(deps: TaskDependencies, guest: GuestId, planned: PlannedTask, control: TaskControl): Promise<void> {

@@ -32,7 +32,7 @@ export interface TaskDependencies
   readonly diskAccess: Pick<DiskAccess, "use">;
   readonly hypervisors: Pick<HostHypervisors, "of" | "uriOf" | "hasMemory">;
   readonly records: Pick<StateRecordStore, "get" | "guests">;
-  readonly startCheck: Pick<StartCheck, "recordOf" | "dataObstacles" | "reverting">;
+  readonly startCheck: Pick<StartCheck, "recordOf" | "dataObstacles" | "incompleteCopy" | "reverting">;
   readonly recorder: Pick<StateRecorder, "machine" | "aboutToCommit">;
   readonly preparer: Pick<StartPreparer, "redefine">;
   readonly backups: BackupStore;
