@@ -166,6 +166,8 @@ test("a stopped guest starts during its backup, which then shows the running gue
 
 test("the export of a killed agent ends, and so does one whose scratch space runs short", async () => {
   const { host = backups.site.owner } = await backups.site.locate("db");
+  await backups.onAll("mkdir /run/scratch; mount -t tmpfs -o size=100M,mode=755 scratch /run/scratch");
+  await backups.berth(`backup setup ${directory} --scratch /run/scratch`);
   using _hanging = backups.hangCopies();
   const terminal = backups.site.client(backups.site.signer);
   const killed = terminal.run("backup create db");
@@ -175,8 +177,6 @@ test("the export of a killed agent ends, and so does one whose scratch space run
   await host.start("agent");
   expect((await killed).output).toContain("interrupted");
 
-  await backups.onAll("mkdir /run/scratch; mount -t tmpfs -o size=100M,mode=755 scratch /run/scratch");
-  await backups.berth(`backup setup ${directory} --scratch /run/scratch`);
   const short = terminal.run("backup create db");
   await expect.poll(() => backups.isExported("db"), soon).toBe(true);
   await host.libvirtd.run("fallocate", "-l", "60M", "/run/scratch/other");

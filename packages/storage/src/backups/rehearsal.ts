@@ -9,12 +9,14 @@ import { BackupImages } from "./backup-images.ts";
 import { serveImage } from "./image-server.ts";
 import { missingMountAbove } from "./missing-mount.ts";
 
+const rehearsalMs = 120_000;
+
 /** Makes a full backup and an increment of a small file, in a folder that no catalog lists, and deletes both. */
 export async function rehearseBackup(
   directory: BackupDirectory,
   { withImages }: { withImages: boolean },
 ): Promise<void> {
-  const [uuid, signal] = [`rehearsal.${randomUUID().slice(0, 8)}`, AbortSignal.timeout(120_000)];
+  const [uuid, signal] = [`rehearsal.${randomUUID().slice(0, 8)}`, AbortSignal.timeout(rehearsalMs)];
   const folders = ["full", "increment"].map((name) => ({ uuid, name }));
   try {
     for (const [index, folder] of folders.entries()) {
@@ -27,6 +29,9 @@ export async function rehearseBackup(
       );
       await images.digest(file, signal, true);
     }
+  } catch (cause) {
+    if (!signal.aborted) throw cause;
+    throw new AgentError("OPERATION_FAILED", `a trial backup did not end within ${rehearsalMs / 1_000} s`, { cause });
   } finally {
     for (const folder of folders.toReversed()) await directory.remove(folder).catch(() => {});
   }
