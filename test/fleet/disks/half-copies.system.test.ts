@@ -1,5 +1,5 @@
 /** An operator copies the disks of stopped guests back, and the guests are started before the copies are complete. */
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { decodeRecord } from "../../../packages/agent/src/storage/records/record-encoding.ts";
 import { Fleet } from "../../support/fleet/fleet.ts";
@@ -66,7 +66,7 @@ it("stopped guests stay off on half a disk, say why, and start once the copies a
     mv plain.disk plain.saved; head -c 4M plain.saved > plain.disk; chmod 666 plain.disk`);
   for (const line of ["set plain --disk 16M", "snapshot create plain half", "clone packed twin --down"])
     expect(await output(fleet.host("h1"), `${line} --yes`)).toContain("is incomplete");
-  expect(await sh("stat -c %s plain.disk")).toMatch(/^4194304\s*$/);
+  expect(statSync(`${fleet.storage}/plain.disk`).size).toBe(4 * mebibyte);
   for (const guest of ["plain", "packed"]) await berth(fleet.host("h3"), `start ${guest} --no-wait`);
   const status = () => output(fleet.host("h3"), "status");
   await expect.poll(status, patiently).toContain(`plain.disk is incomplete: it has 4194304 of the 8388608 bytes`);

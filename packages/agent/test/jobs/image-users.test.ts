@@ -50,3 +50,18 @@ test("an image that another job deletes while it is read has no base", async () 
 test("an image that stays unreadable may have any base, so the host refuses to answer", async () => {
   await expect(usersOfBase("echo Input/output error >&2")).rejects.toThrow(/overlay of shop cannot be read/);
 });
+
+test("a host without a policy promises no image, but one whose policy has errors refuses to answer", async () => {
+  const directory = testDirectory();
+  const deps = {
+    home: { self: "h1" },
+    config: { stateDir: directory, policyPath: `${directory}/promises.cf` },
+    domains: { isReachable: true, byName: new Map() },
+    records: { guests: [] },
+    policy: { inForce: { generation: 0, bad: true, promises: [], guarded: [] } },
+  };
+  const ask = () => localImageUsers(deps as never, "other", [{ path: `${directory}/disk`, shared: false, ids: [] }]);
+  expect(await ask()).toEqual([]);
+  writeFileSync(deps.config.policyPath, "bundle");
+  await expect(ask()).rejects.toThrow("its policy cannot be loaded");
+});

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import type { GuestId } from "@berth/claims";
 import {
   childNamed,
@@ -12,6 +13,7 @@ import { AgentError, conditionOf, reasonOf } from "@berth/runtime/agent-error";
 import { backingChain, type DiskSource, diskHost } from "@berth/storage";
 import { writtenPaths } from "../../converge/new-guest-policy.ts";
 import type { KnownImage } from "../../guests/guest-calls.ts";
+import { withFollowedPolicy } from "../../policy/rollout/followed-policy.ts";
 import { guestHosts, inspect, refusal, type TaskDependencies } from "./task-context.ts";
 
 interface Use {
@@ -122,7 +124,9 @@ function recordedUses({ records }: TaskDependencies, except: GuestId | undefined
 }
 
 function promisedUses({ policy: { inForce }, config }: TaskDependencies): readonly Use[] {
-  if (inForce.generation === 0 && inForce.bad) throw refusal("its policy cannot be loaded");
+  // A new fleet has no policy yet, and so promises nothing.
+  if (inForce.generation === 0 && inForce.bad && existsSync(withFollowedPolicy(config).policyPath))
+    throw refusal("its policy cannot be loaded");
   return [...inForce.promises, ...inForce.guarded].flatMap((promise) => {
     if (promise.kind !== "guest") return [];
     const { name: guest, resources, devices = [] } = promise;
