@@ -22,7 +22,14 @@ export * from "./guest-identity.ts";
 export * from "./guest-state.ts";
 export * from "./host-capabilities.ts";
 export * from "./host-needs.ts";
-export { leftDisks, leftDisksElement, leftDisksNote, withLeftDisksOf, withoutLeftDisks } from "./left-disks.ts";
+export {
+  hasLeftItsDisk,
+  leftDisks,
+  leftDisksElement,
+  leftDisksNote,
+  withLeftDisksOf,
+  withoutLeftDisks,
+} from "./left-disks.ts";
 export * from "./memory-size.ts";
 export * from "./network-entries.ts";
 export * from "./portable-network.ts";

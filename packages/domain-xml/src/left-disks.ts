@@ -1,4 +1,6 @@
 /** A definition's metadata lists the disks that a move to a pool or a restore has left, which lack the guest's later writes. */
+import { backingChain, describeSource } from "./disk-images.ts";
+import { isMovedVolume } from "./volume-names.ts";
 import {
   childNamed,
   childrenNamed,
@@ -35,6 +37,18 @@ export function leftDisks(definition: XmlElement): readonly LeftDisk[] {
       ...(place !== undefined && { copy: { place, epoch: Number(attributes.get("copy-epoch")) } }),
     };
   });
+}
+
+/**
+ * Whether a restore or a move has taken the guest off a disk. No policy moves the present one, because an earlier policy
+ * names the one that it has left. The volume's name shows that too, for a guest whose list an earlier release has lost.
+ */
+export function hasLeftItsDisk(definition: XmlElement, disk: XmlElement, target: string): boolean {
+  const chain = [disk, ...backingChain(disk)].map(describeSource);
+  const left = leftDisks(definition)
+    .filter((each) => each.target === target)
+    .map(({ source }) => source);
+  return chain.some(isMovedVolume) || left.some((source) => !chain.includes(source));
 }
 
 /** The list is the history of one guest. It is no part of what policy states, and a copy of the guest has its own. */

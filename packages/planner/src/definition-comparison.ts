@@ -168,19 +168,19 @@ function mergePolicyChange(
 }
 
 /** Compares a definition that another tool created, or of which Berth has no record. */
-function adopted(request: ComparisonRequest, { inPolicy }: KeptImages): DefinitionEdit {
+function adopted(request: ComparisonRequest, { inPolicy, withoutRetargeted }: KeptImages): DefinitionEdit {
   const { inactive, active, reading } = request;
   const wanted = inPolicy(request.wanted);
   const normalized = read(reading?.now, request);
   const to = normalized === undefined ? wanted : inPolicy(normalized);
-  const edit = editDefinition({ from: undefined, to, onto: inactive, stated: wanted }, "owned");
+  const edit = editDefinition({ from: undefined, to, onto: withoutRetargeted(inactive), stated: wanted }, "owned");
   // Without normalization, ignore differences that the live definition lacks: policy was probably copied from it.
   const differences =
     normalized === undefined && active !== undefined ? alsoIn(active, wanted, edit.differences) : edit.differences;
   const isSame = differences.length === 0;
   if (isSame) return { definition: inactive, differences };
   if (to.name === "domain" && isOtherMachine(to, inactive))
-    return { definition: withExtraDevices(to, inactive), differences };
+    return { definition: withExtraDevices(to, withoutRetargeted(inactive)), differences };
   return { definition: withBalloon(edit.definition, to, wanted, inactive), differences };
 }
 

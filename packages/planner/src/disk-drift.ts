@@ -11,8 +11,8 @@ import {
   describeSource,
   disksByTarget,
   firmwareLocations,
+  hasLeftItsDisk,
   imageFormat,
-  isMovedVolume,
   isWritableDisk,
   leftDisks,
   mapDisks,
@@ -20,7 +20,6 @@ import {
   sameImageName,
   sameSource,
   usesDisk,
-  volumeNameIn,
   withFirmwareAt,
   withImageOf,
   withLayoutOf,
@@ -33,6 +32,8 @@ export interface KeptImages {
   readonly inPolicy: (definition: XmlElement) => XmlElement;
   /** Rewrites a definition from the time when policy was last applied. */
   readonly inEarlier: (definition: XmlElement) => XmlElement;
+  /** Removes the disks of the present definition that policy states under another target. */
+  readonly withoutRetargeted: (definition: XmlElement) => XmlElement;
   readonly drift: readonly PolicyDrift[];
 }
 
@@ -60,8 +61,19 @@ export function keptImages(wanted: XmlElement, before: XmlElement | undefined, i
     !current.has(target) &&
     !kept.has(target) &&
     leftDisks(inactive).some((left) => left.target === target && left.source === describeSource(disk));
+  // Match by image, not by target, because policy may move the same image to another bus.
+  const formerTarget = (disk: XmlElement, target: string) => {
+    const left = leftDisks(inactive).filter(({ source }) => source === describeSource(disk));
+    const named = [...(earlier ?? [])].filter(([, each]) => sameImageName(each, disk)).map(([name]) => name);
+    const vacated = [...current].filter(([name, each]) => !disksByTarget(wanted).has(name) && usesImage(each, disk));
+    const candidates = [
+      ...left.map((each) => each.target).filter((name) => current.has(name)),
+      ...(earlier === undefined ? vacated.map(([name]) => name) : named),
+    ];
+    return candidates.includes(target) ? target : (candidates[0] ?? target);
+  };
   const matches = [...disksByTarget(wanted)].map(([target, disk]) => {
-    const image = keptImage(disk, target, earlier, current, inactive);
+    const image = keptImage(disk, formerTarget(disk, target), earlier, current, inactive);
     return { target, disk, image };
   });
   for (const match of matches) {
@@ -102,10 +114,18 @@ export function keptImages(wanted: XmlElement, before: XmlElement | undefined, i
       const now = current.get(target);
       return now === undefined ? disk : (sameSource(disk, now) ? withLayoutOf : withImageOf)(disk, now);
     });
-  return { inPolicy, inEarlier, drift };
+  const isRetargeted = (target: string) =>
+    !disksByTarget(wanted).has(target) && [...kept.values()].some((image) => image.current === current.get(target));
+  const withoutRetargeted = (definition: XmlElement) =>
+    mapDisks(definition, (disk, target) => (isRetargeted(target) ? [] : disk));
+  return { inPolicy, inEarlier, withoutRetargeted, drift };
 }
 
 const specRemedy = "state the current source and format in env_spec, as `virsh dumpxml --inactive` shows them";
+
+function usesImage(disk: XmlElement, image: XmlElement): boolean {
+  return [disk, ...backingChain(disk)].some((each) => sameSource(image, each));
+}
 
 function writableDisks(definition: XmlElement): ReadonlyMap<string, XmlElement> {
   return new Map([...disksByTarget(definition)].filter(([, disk]) => isWritableDisk(disk)));
@@ -119,14 +139,13 @@ function drivesOf(definition: XmlElement): ReadonlyMap<string, XmlElement> {
 
 function keptImage(
   wanted: XmlElement,
-  target: string,
+  earlierTarget: string,
   earlier: ReadonlyMap<string, XmlElement> | undefined,
   disks: ReadonlyMap<string, XmlElement>,
   inactive: XmlElement,
 ): KeptImage | undefined {
-  // Match by image, not by target, because policy may move the same image to another bus.
-  const named = [...(earlier ?? [])].filter(([, disk]) => sameImageName(disk, wanted));
-  const [earlierTarget = target, stated] = named.find(([name]) => name === target) ?? named[0] ?? [];
+  const before = earlier?.get(earlierTarget);
+  const stated = before && sameImageName(before, wanted) ? before : undefined;
   const current = disks.get(earlierTarget);
   if (current === undefined) return undefined;
   if (hasLeftItsDisk(inactive, current, earlierTarget) && !sameImageName(wanted, current))
@@ -134,8 +153,7 @@ function keptImage(
   if (earlier === undefined) return { current, hasMoved: !sameSource(wanted, current) };
   if (stated === undefined) {
     // Policy now names the current image, or one of its backing images, which lacks the latest writes.
-    const isInUse = [current, ...backingChain(current)].some((image) => sameSource(wanted, image));
-    return isInUse ? { current, hasMoved: true } : undefined;
+    return usesImage(current, wanted) ? { current, hasMoved: true } : undefined;
   }
   if (!sameSource(stated, current)) return { current, hasMoved: true };
   return sameImage(stated, wanted) ? { current, hasMoved: false } : undefined;
@@ -151,16 +169,6 @@ function isFormerImage(match: Match, matches: readonly Match[], disks: ReadonlyM
   const keepsIt = ({ target, disk, image }: Match) =>
     sameImageName(disk, current) || (image?.current === current && disks.get(target) === current);
   return !keepsIt(match) && matches.some(keepsIt);
-}
-
-/**
- * Whether a restore or a move has put the disk on a new volume. No policy moves such a disk, because an earlier one
- * names the disk that it has left. The volume's name shows that too, for a guest whose list an earlier release has lost.
- */
-function hasLeftItsDisk(definition: XmlElement, disk: XmlElement, target: string): boolean {
-  const chain = [disk, ...backingChain(disk)].map(describeSource);
-  const isListed = leftDisks(definition).some((left) => left.target === target && !chain.includes(left.source));
-  return chain.some((place) => isMovedVolume(place) || (isListed && volumeNameIn(place) !== undefined));
 }
 
 /** Keeps the firmware state that a restore has moved away from a path of another guest. */

@@ -1,7 +1,8 @@
 /** Recognizes the files of backups. A guest that used one could damage its whole chain, and retention would delete it. */
-import { folderName } from "@berth/records/backups/catalog";
-import { type DiskHost, locatePath } from "./classify.ts";
-import { mountPointOf } from "./inspect.ts";
+import { backingChain, childrenNamed, descend, imageFormat, readDisk, type XmlElement } from "@berth/domain-xml";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { DiskHost } from "./classify.ts";
+import { backingChain as headerChain, mountPointOf } from "./inspect.ts";
 import { probeName, runProbe } from "./probe-process.ts";
 
 export const backupFileRemedy =
@@ -30,7 +31,41 @@ export async function filesOfBackups(paths: readonly string[], host: DiskHost): 
   return (await Promise.all(found)).flat();
 }
 
-/** Tells from the path alone, and from links on local disks, whether a file is likely to be one of a backup. */
-export function hasBackupFolderName(path: string, host: DiskHost): boolean {
-  return folderName.test(locatePath(path, host)?.path.split("/").at(-2) ?? "");
+/** The paths that a periodic check has found outside the backups, and until when it trusts that. */
+let cleared = { paths: new Set<string>(), untilMs: 0 };
+const clearedMs = 600_000;
+
+/** As {@link filesOfBackups}, but it looks at an ordinary file only every ten minutes. */
+export async function knownFilesOfBackups(paths: readonly string[], host: DiskHost): Promise<readonly string[]> {
+  if (performance.now() > cleared.untilMs) cleared = { paths: new Set(), untilMs: performance.now() + clearedMs };
+  const unknown = paths.filter((path) => !cleared.paths.has(path));
+  const found = await filesOfBackups(unknown, host);
+  for (const path of unknown) if (!found.includes(path)) cleared.paths.add(path);
+  return found;
+}
+
+/**
+ * Keeps a file of a backup from being used as a disk, a medium or a backing image, whatever policy or virsh has defined.
+ * @param root a domain, or a device that is to be plugged in
+ * @param volumePath resolves a volume of one of libvirt's pools
+ */
+export async function refuseBackupFiles(
+  root: XmlElement,
+  host: DiskHost,
+  volumePath = async (image: XmlElement) => host.resolveVolume?.(readDisk(image)?.place ?? "")?.place,
+): Promise<void> {
+  const disks = root.name === "disk" ? [root] : childrenNamed(descend(root, "devices") ?? root, "disk");
+  const pathOf = async (image: XmlElement) =>
+    readDisk(image)?.type === "volume" ? volumePath(image).catch(() => undefined) : readDisk(image)?.place;
+  const chains = disks.map(async (disk) => {
+    const images = [disk, ...backingChain(disk)];
+    const stated = await Promise.all(images.map(pathOf));
+    const [lowest = disk, path] = [images.at(-1), stated.at(-1)];
+    const format = imageFormat(lowest) ?? descend(lowest, "format")?.attributes.get("type");
+    const followsHeader = format === "qcow2" && descend(lowest, "backingStore") === undefined && path?.startsWith("/");
+    return [...stated, ...((followsHeader && (await headerChain(path ?? "", host))) || [])];
+  });
+  const paths = (await Promise.all(chains)).flat().filter((path) => path !== undefined);
+  const [file] = await filesOfBackups(paths, host);
+  if (file !== undefined) throw new AgentError("REFUSED", `${file} belongs to a backup`, { remedy: backupFileRemedy });
 }

@@ -11,7 +11,7 @@ export type {
   StoreState,
 } from "./backend.ts";
 export { canHang, isRemoteMount, storageBackends } from "./backend-table.ts";
-export { backupFileRemedy, filesOfBackups, hasBackupFolderName } from "./backup-files.ts";
+export { backupFileRemedy, filesOfBackups, knownFilesOfBackups, refuseBackupFiles } from "./backup-files.ts";
 export type { BlockDevice } from "./block-device.ts";
 export { acquireDisk, cachedMetadataOf, sharedPoolOf } from "./cached-metadata.ts";
 export {
@@ -53,6 +53,7 @@ export {
   classifyProbed,
   type InspectedDisk,
   inspectDisks,
+  mountPointOf,
   newerOverlays,
   type PathStatus,
   type PresentPath,

@@ -48,6 +48,7 @@ const headerBytesMax = 2 ** 16;
 const tableBytesMax = 32 * 2 ** 20;
 /** One batch of tables, which is all that a quick check reads of each kind. 64 L2 tables usually map 32 GiB. */
 const batchMax = { tables: 64, bytes: 4 * 2 ** 20 };
+const abandonedClustersMin = 8;
 const extensionTypes = { backingFormat: 0xe2792aca, bitmaps: 0x23852875 };
 
 /** Ends the scan as soon as the file turns out to be too short. */
@@ -127,18 +128,25 @@ class Scan {
     }
     if (this.#unsyncedBytes > 0) return { shortfall: { neededBytes: this.#unsyncedBytes, mayBeUnsynced: true } };
     const endsUnused = !usesMore && lastUsed < entryIndex;
-    return endsUnused && this.#isAbandoned(l2Tables, l2 as Buffer) ? { isUnfinished: true } : {};
+    return endsUnused && (await this.#isAbandoned(l2Tables, l2 as Buffer)) ? { isUnfinished: true } : {};
   }
 
   /**
    * `qemu-img convert` fills one L2 table after the other, and writes each only when it begins the next or ends. So an
-   * interrupted one leaves an empty last table, followed by its data. A discard also empties a table of version 2.
+   * interrupted one leaves an empty last table, directly followed by its data. A discard also leaves an empty table, but
+   * the unused clusters after it are then holes, or the few tables of a deleted snapshot.
    */
-  #isAbandoned(l2Tables: readonly L2Table[], lastEntries: Buffer): boolean {
-    const { version, snapshots } = this.#header;
+  async #isAbandoned(l2Tables: readonly L2Table[], lastEntries: Buffer): Promise<boolean> {
+    const { version, snapshots, clusterBytes } = this.#header;
     const last = l2Tables.at(-1);
     if (last === undefined || version < 3 || snapshots.count > 0) return false;
-    return l2Tables.every(({ offset }) => offset <= last.offset) && lastEntries.every((byte) => byte === 0);
+    if (l2Tables.some(({ offset }) => offset > last.offset) || !isZeros(lastEntries)) return false;
+    const offsets = Array.from(
+      { length: abandonedClustersMin },
+      (_, index) => last.offset + (index + 1) * clusterBytes,
+    );
+    if (offsets.some((offset) => offset + clusterBytes > this.#file.length)) return false;
+    return !(await this.#file.read(offsets.map((offset) => ({ offset, bytes: clusterBytes })))).some(isZeros);
   }
 
   /** Returns the L2 tables of the internal snapshots. */
@@ -309,6 +317,10 @@ function lastUsedEntry(block: Buffer, refcountBits: number): number {
 /** Reads bits 9 to 55 of a table entry. */
 function offsetAt(table: Buffer, at: number): number {
   return (table.readUInt32BE(at) & 0xff_ffff) * 2 ** 32 + (table.readUInt32BE(at + 4) >>> 9) * sectorBytes;
+}
+
+function isZeros(bytes: Buffer): boolean {
+  return bytes.every((byte) => byte === 0);
 }
 
 function padded(bytes: number): number {

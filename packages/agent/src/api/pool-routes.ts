@@ -68,8 +68,8 @@ export const poolRoutes: readonly Route[] = [
       const { settings } = servicesOf(context);
       settings.requireAuthentic(setting);
       // A client repeats its request until all hosts have the setting.
-      if (settings.isNew(setting)) await checkSetting(context, setting, anyway);
-      return { lacking: settings.put(setting) };
+      const warnings = settings.isNew(setting) ? await checkSetting(context, setting, anyway) : undefined;
+      return { lacking: settings.put(setting), ...(warnings?.length && { warnings }) };
     },
   }),
 ];
@@ -80,7 +80,7 @@ function checkPool(context: RouteContext, setting: FleetSetting) {
   return servicesOf(context).pools.check(setting);
 }
 
-async function checkSetting(context: RouteContext, setting: FleetSetting, anyway: boolean): Promise<void> {
+async function checkSetting(context: RouteContext, setting: FleetSetting, anyway: boolean) {
   const { agent } = context;
   requireSettingsSupport(agent.snapshot());
   if (setting.key === backupPlanKey && setting.value !== "null") {

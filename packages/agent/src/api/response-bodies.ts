@@ -76,6 +76,8 @@ export interface ResponseBodies {
   SettingResult: {
     /** The hosts that have not confirmed the setting yet. */
     readonly lacking: readonly string[];
+    /** The problems that `anyway` has accepted. */
+    readonly warnings?: readonly string[];
   };
   SigningResult: {
     readonly signer: string;

@@ -15,6 +15,8 @@ export const backupCalls = {
       /** The host finds the backups of the plan in force in that directory. */
       hasFolder: z.boolean().optional(),
       isShared: z.boolean().optional(),
+      /** The directory is on the file system of `/`, as an empty mount point usually is. */
+      isOnSystemDisk: z.boolean().optional(),
       isExposed: z.boolean().optional(),
     }),
   ],

@@ -149,7 +149,7 @@ export class BackupStore {
   }
 
   /** @throws AgentError REFUSED unless the hosts could make the backups that the setting plans */
-  check(setting: FleetSetting, anyway: boolean): Promise<void> {
+  check(setting: FleetSetting, anyway: boolean): Promise<readonly string[]> {
     return checkSetUp(this.#deps, this, { setting, anyway, hosts: this.#guestHosts() });
   }
 

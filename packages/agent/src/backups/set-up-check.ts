@@ -5,7 +5,7 @@ import { readQemuUser } from "@berth/drivers/libvirt/pool-access";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { BackupPlan } from "@berth/runtime/config/backup-plan";
 import { type FleetSetting, fleetValues } from "@berth/runtime/config/fleet-settings";
-import { diskHost } from "@berth/storage";
+import { diskHost, mountPointOf } from "@berth/storage";
 import { BackupDirectory, missingMountAbove, rehearseBackup, requireScratch } from "@berth/storage/backups";
 import type * as z from "zod";
 import type { HostContext } from "../core/host-context.ts";
@@ -34,12 +34,15 @@ type Result = Facts & { readonly host: HostId; readonly problem?: string };
 
 const mountRemedy = "Mount the same storage there on every host that runs guests.";
 
-/** Creates the fleet's folder, and has each of `hosts` rehearse a backup there. @throws AgentError REFUSED */
+/**
+ * Creates the fleet's folder, and has each of `hosts` rehearse a backup there.
+ * @returns a sentence for each host that has failed, which `anyway` has accepted @throws AgentError REFUSED
+ */
 export async function checkSetUp(
   { home, jobRpc }: SetUpDependencies,
   { plan: before }: Store,
   { setting, hosts, anyway }: { setting: FleetSetting; hosts: readonly HostId[]; anyway: boolean },
-): Promise<void> {
+): Promise<readonly string[]> {
   const plan = planIn(setting);
   const stamp = plan.id ?? randomUUID();
   const ask = (host: HostId, action: Request["action"]): Promise<Result> =>
@@ -48,15 +51,18 @@ export async function checkSetUp(
       (error: unknown) => ({ host, problem: `On ${host}: ${reasonOf(error)}.` }),
     );
   // A host that lacks the mount would create the folder on its system disk, and the others would be blamed.
-  const rank = ({ hasFolder, isShared, host }: Result) =>
-    (hasFolder ? 4 : 0) + (isShared ? 2 : 0) + +(host === home.self);
+  const rank = ({ hasFolder, isShared, isOnSystemDisk, host }: Result) =>
+    (hasFolder ? 8 : 0) + (isShared ? 4 : 0) + (isOnSystemDisk === false ? 2 : 0) + +(host === home.self);
   const found = await Promise.all(hosts.map((host) => ask(host, "inspect")));
   const [first = { host: home.self }] = found.toSorted((a, b) => rank(b) - rank(a));
   const prepared = await ask(first.host, "prepare");
   const results = prepared.problem ? [prepared] : await Promise.all(hosts.map((host) => ask(host, "read")));
   const isReplaced = plan.directory === before?.directory && first.hasFolder === false;
-  const refusal = refusalOf(plan, results, { anyway, isReplaced });
-  if (refusal === undefined) return;
+  const refusal = refusalOf(plan, results, { anyway, isReplaced, isOnSystemDisk: first.isOnSystemDisk === true });
+  if (refusal === undefined)
+    return results.flatMap(({ host, problem }) =>
+      problem ? `${host} makes no backups until this is corrected. ${problem}` : [],
+    );
   await ask(first.host, "abandon");
   throw refusal;
 }
@@ -65,7 +71,7 @@ export async function checkSetUp(
 function refusalOf(
   { directory, mayBeExposed }: BackupPlan,
   results: readonly Result[],
-  { anyway, isReplaced }: { anyway: boolean; isReplaced: boolean },
+  { anyway, isReplaced, isOnSystemDisk }: { anyway: boolean; isReplaced: boolean; isOnSystemDisk: boolean },
 ): AgentError | undefined {
   const refused = (message: string, remedy: string) =>
     new AgentError("REFUSED", `${message}, so nothing was set up`, { remedy });
@@ -78,6 +84,11 @@ function refusalOf(
     return refused(
       `${directory} lacks the fleet's backups, and may be an empty mount point`,
       "Mount the backup storage. If that storage is new, first run `berth backup disable`.",
+    );
+  if (isOnSystemDisk && able < 2 && problems.length > 0)
+    return refused(
+      `${directory} is on a system disk, and may be an empty mount point`,
+      `${problems.join(" ")} ${mountRemedy}`,
     );
   const exposed = results.flatMap(({ host, isExposed }) => (isExposed ? host : []));
   if (exposed.length === 0 || mayBeExposed) return undefined;
@@ -106,7 +117,11 @@ export async function answerSetUpCheck(
           () => true,
           () => false,
         ));
-    return { hasFolder, isShared: isSharedPath(directory.path) };
+    return {
+      hasFolder,
+      isShared: isSharedPath(directory.path),
+      isOnSystemDisk: mountPointOf(directory.path, diskHost()) === "/",
+    };
   }
   if (action === "abandon") return directory.withdraw(stamp).then(() => ({}));
   const point = missingMountAbove(plan.directory, diskHost());

@@ -13,6 +13,7 @@ import { RecordEvents } from "@berth/records/record-events";
 import type { AgentLog } from "@berth/runtime/process/agent-log";
 import { ImageDigests } from "@berth/storage";
 import { BackupStore } from "../backups/backup-store.ts";
+import { DeletionMarks } from "../backups/deletion-marks.ts";
 import { DiskExports } from "../backups/disk-exports.ts";
 import { HostBackups } from "../backups/host-backups.ts";
 import { FleetPass } from "../converge/fleet-pass.ts";
@@ -128,6 +129,8 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   const [backupScheduler, hostBackups] = [new BackupScheduler(services), new HostBackups(services)];
   for (const event of ["policy-changed", "record-changed", "settings-changed"] as const)
     services.events.on(event, () => hostBackups.onChanged());
+  const deletionMarks = new DeletionMarks(services);
+  services.events.on("policy-changed", () => deletionMarks.onPolicyChanged());
   subscribe(services);
   subscribeRecords(services);
   subscribeEndings(services);
@@ -158,6 +161,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     ...services.jobs.services,
     backupScheduler,
     backupScheduler.replicated,
+    deletionMarks,
     hostBackups,
     services.readinessService,
     services.localStates,

@@ -1,4 +1,4 @@
-/** Defines the promised guests that have never run, as their first start would. */
+/** Defines promised guests that are off, as their next start would. */
 import type { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import type { GuestPromise, Ownership } from "@berth/model";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
@@ -44,7 +44,9 @@ export async function defineFromPolicy(
       hostHolds: true,
     }),
   );
-  const reports = [...(await pass.run(promises)).values()].filter(({ outcome }) => outcome !== "repaired");
+  const reports = [...(await pass.run(promises)).values()].filter(
+    ({ outcome }) => outcome !== "repaired" && outcome !== "kept",
+  );
   return new Map(
     reports.map(({ name, reason, failure }) => [
       name,

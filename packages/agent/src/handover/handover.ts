@@ -10,12 +10,27 @@ import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import { refreshPools } from "@berth/drivers/libvirt/pool-refresh";
 import { writeSeed } from "@berth/drivers/libvirt/seed-image";
 import { type GuestPromise, isActive, type ObservedDomain, operands, shellWord } from "@berth/model";
+import { statedText } from "@berth/planner";
+import { isFinished } from "@berth/records/jobs/job";
+import { type CopyPorts, copyObstacle } from "@berth/records/start/copy-check";
+import { diskMoves } from "@berth/records/start/disk-moves";
 import { hasNeverRun } from "@berth/records/start/first-start";
 import type { StoredRecord } from "@berth/records/state-record";
-import { reasonOf } from "@berth/runtime/agent-error";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
-import { classifyDisk, type DiskHost, diskHost, findInactiveVolumes, mayBeAcquired } from "@berth/storage";
+import {
+  classifyDisk,
+  type DiskHost,
+  diskHost,
+  findInactiveVolumes,
+  inspectDisks,
+  mayBeAcquired,
+  readImage,
+} from "@berth/storage";
+import { promiseOf, taskOf } from "../core/tasks.ts";
+import { AppliedDefinitions } from "../guests/definitions/applied-definitions.ts";
+import { readJobs } from "../jobs/engine/job-files.ts";
 import { openFleetHome } from "../membership/fleet-home.ts";
 import { tagForNewGuest } from "../policy/current-creation-tag.ts";
 import { hasErrors, loadPolicy } from "../policy/policy-load.ts";
@@ -23,7 +38,7 @@ import { guestRule } from "../policy/promised-guests.ts";
 import { defineRecordedGuests, storedRecords, typeOfRecord } from "../storage/records/leave-definitions.ts";
 import { storageHostOf } from "../storage/storage-host.ts";
 import { diskHandover } from "./disk-commands.ts";
-import { defineFromPolicy } from "./first-definitions.ts";
+import { defineFromPolicy, type FirstDefinition } from "./first-definitions.ts";
 import {
   hookDrivers,
   keptSeedDirectory,
@@ -41,6 +56,8 @@ export interface HandoverRequest {
   readonly role: "last" | "member" | "standalone";
   /** The guests for which the voters have recorded a start. */
   readonly started: readonly string[];
+  /** Whether an unfinished job is no reason to refuse. */
+  readonly onlyWarns?: boolean | undefined;
 }
 
 interface LocalGuest {
@@ -77,6 +94,7 @@ class Handover {
 
   async run(): Promise<readonly string[]> {
     const { config, role } = this.#request;
+    if (role === "last") this.#requireNoJobs();
     const promises = role === "last" ? await this.#promises() : [];
     if (role === "last")
       for (const { guest, isDefined, note } of await defineRecordedGuests(config, this.#self)) {
@@ -89,6 +107,7 @@ class Handover {
       if (!isUsed || !/^(?:qemu|xen|lxc)\b/.test(this.#connections.uriOf(type))) continue;
       const promised = promises.filter((promise) => promise.type === type);
       await this.#defineUnstarted(type, promised);
+      await this.#applyPolicy(type, promised);
       const isOurs = (name: string) => this.#records.has(name) || promised.some((promise) => promise.name === name);
       const all = (await this.#guestsOf(type)).filter(({ domain }) => !this.#lost.has(domain.name));
       const ours = all.filter(({ domain }) => isOurs(domain.name));
@@ -96,6 +115,15 @@ class Handover {
       if (role === "last") this.#noteAutostart(type, ours);
     }
     return this.#notes;
+  }
+
+  /** An unfinished job may have moved a guest's images aside, and nothing would put them back. */
+  #requireNoJobs(): void {
+    const job = readJobs(this.#request.config.stateDir, () => {}).find(({ job }) => !isFinished(job))?.job;
+    if (job === undefined) return;
+    const problem = `the job of \`berth ${job.command}\` has not ended; see \`berth get jobs\``;
+    if (this.#request.onlyWarns !== true) throw new AgentError("REFUSED", problem);
+    this.#notes.push(`warning: ${problem}.`);
   }
 
   async #promises(): Promise<readonly GuestPromise[]> {
@@ -132,6 +160,26 @@ class Handover {
           : `warning: ${name} was not defined here: ${problem}.`,
       );
     }
+  }
+
+  /** A guest that is off gets the changes of its promise at its next start, which Berth will not make. */
+  async #applyPolicy(type: LocalType, promised: readonly GuestPromise[]): Promise<void> {
+    const { config } = this.#request;
+    const changed: FirstDefinition[] = [];
+    for (const { domain, xml } of promised.length === 0 ? [] : await this.#guestsOf(type)) {
+      const promise = promised.find(({ name }) => name === domain.name);
+      if (promise === undefined || isActive(domain.state) || this.#lost.has(domain.name)) continue;
+      const [before, stated] = [new AppliedDefinitions(config).get(domain.uuid)?.stated, statedText(promise)];
+      // Only a start by Berth checks that the new file is the guest's disk.
+      const [move] = diskMoves(xml, before, stated)?.sources ?? [];
+      if (move !== undefined)
+        this.#notes.push(
+          `warning: ${domain.name} stays on ${move[0]}, and lacks the policy's other changes. Start it once with Berth to move it to ${move[1].place}.`,
+        );
+      else if (before !== stated) changed.push({ promise, isNew: false });
+    }
+    for (const [name, problem] of await defineFromPolicy(changed, config, this.#connections))
+      this.#notes.push(`warning: ${name} lacks the last changes of its promise: ${problem}.`);
   }
 
   async #guestsOf(type: LocalType): Promise<readonly LocalGuest[]> {
@@ -201,6 +249,14 @@ class Handover {
       if (own.length > 0 || caveat !== undefined) handled.add(disk.place);
     }
     for (const why of await this.#obstacles(type, guest, disks, handled)) this.#warn(domain, why);
+    const ports: CopyPorts = {
+      inspectDisks: (sources) => taskOf(() => inspectDisks(sources, disks, this.#self)),
+      readImage: (file, isThorough) => taskOf(() => readImage(file, isThorough, disks)),
+    };
+    const copy = isActive(domain.state)
+      ? undefined
+      : await promiseOf(copyObstacle(ports, this.#records.get(domain.name), guest.xml));
+    if (copy !== undefined) this.#notes.push(`warning: do not start ${domain.name}, because ${copy.why}.`);
     return commands.length === 0 ? [] : [{ uuid: domain.uuid, commands }];
   }
 

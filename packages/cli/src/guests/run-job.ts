@@ -1,7 +1,7 @@
 /** The agent runs guest commands. The CLI shows the plan, has it confirmed, and follows the job. */
 
 import { type GuestCommand, rowOf } from "@berth/agent/jobs/commands/command-table";
-import { confirmationSchema } from "@berth/agent/jobs/commands/confirmation";
+import { confirmationSchema, idIn } from "@berth/agent/jobs/commands/confirmation";
 import type { JobPlan } from "@berth/agent/jobs/commands/job-plan";
 import type { JobApi } from "@berth/agent/jobs/commands/plan-job";
 import { RemoteGuest } from "@berth/agent/jobs/commands/remote-guest";
@@ -67,6 +67,15 @@ async function planAndFollow(
   const client = await connect(options, session);
   const operator = options.operator ?? requesterName(session);
   const request = { command, operator, plan: options.plan, policy_token: await policyToken(command, options, session) };
+  const earlier = options.plan && (await client.jobs.get(idIn(options.plan) ?? "").catch(() => undefined));
+  if (earlier)
+    throw new CliError(
+      "REFUSED",
+      `that plan was already used for \`berth ${earlier.command}\`, whose job is ${earlier.state}`,
+      {
+        remedy: "Make a new dry run to repeat the command.",
+      },
+    );
   using cleanup = new DisposableStack();
   const readConfig = async () => (await readDaemonConfig(options, session)).config;
   const fleet = withLocalInspection(fleetAccess(client), readConfig);

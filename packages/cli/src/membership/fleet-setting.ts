@@ -41,7 +41,8 @@ export async function distribute(
   const rollout = await client.rollout();
   const { self, peers } = rollout;
   requireSettingsSupport(rollout);
-  let { lacking } = await client.putSetting({ ...setting, anyway: options.anyway === true });
+  let { lacking, warnings = [] } = await client.putSetting({ ...setting, anyway: options.anyway === true });
+  for (const warning of warnings) session.note(`warning: ${warning}`, "yellow");
   await recordDone(`${act} ${target.split("/")[1]}`, {}, options, session);
   const isAwaited = () => peers.some(({ member, state }) => state === "up" && lacking.includes(member.hostId));
   const poll = async (): Promise<Progress> => {

@@ -121,15 +121,17 @@ async function handOver(
   const handover = await import("@berth/agent/handover/handover");
   const config = await configOf(stateDir, options, session);
   const { agent } = await readDaemonConfig({ ...options, stateDir }, session);
-  return handover.handOver({ ...request, config, agent }).catch((cause: unknown) => {
-    if (options.prepare === true) throw cause;
-    const problem = `the guests could not be prepared to start without Berth: ${reasonOf(cause)}`;
-    if (options.force === true) return [`warning: ${problem}.`];
-    throw new CliError("REFUSED", problem, {
-      cause,
-      remedy: "Correct that and try again, or add --force --reason TEXT.",
+  return handover
+    .handOver({ ...request, config, agent, onlyWarns: options.prepare ?? options.force })
+    .catch((cause: unknown) => {
+      if (options.prepare === true) throw cause;
+      const problem = `the guests could not be prepared to start without Berth: ${reasonOf(cause)}`;
+      if (options.force === true) return [`warning: ${problem}.`];
+      throw new CliError("REFUSED", problem, {
+        cause,
+        remedy: "Correct that and try again, or add --force --reason TEXT.",
+      });
     });
-  });
 }
 
 /** @throws AgentError STORE_LOCKED while the agent runs */

@@ -22,7 +22,7 @@ export async function withSettledDisks(
     const disk = newSource && (await settledOf(name).catch(() => undefined))?.[newSource.target];
     if (disk === undefined || disk === newSource?.source) previewed.push(change);
     else {
-      const text = `${part} stays on ${disk}, because the disk that a restore or a move has left lacks its later writes`;
+      const text = `${part} stays on ${disk}, because no policy changes a disk after a restore or a move to a pool`;
       previewed.push({ ...change, text, isKept: true });
     }
   }

@@ -10,7 +10,7 @@ import {
   unfinishedCopyProblem,
 } from "@berth/storage";
 import type { Connection, Domain, DomainState } from "node-libvirt";
-import { refuseBackupFiles } from "./backup-disks.ts";
+import { refuseBackupDisks } from "./backup-disks.ts";
 import type { DomainStops } from "./domain-stops.ts";
 import { guestProcess } from "./guest-process.ts";
 import { isDaemonError, isLibvirtCode, isUnknownFlag } from "./libvirt-failure.ts";
@@ -109,7 +109,7 @@ export class DomainExecutor {
     const { domains } = this.#connection;
     const definition = rootOf(await domains.xml(domain, { inactive: true }));
     await refreshPoolsOf(this.#connection, definition);
-    await Promise.all([this.#refuseUnfinishedCopy(definition), refuseBackupFiles(this.#connection, definition)]);
+    await Promise.all([this.#refuseUnfinishedCopy(definition), refuseBackupDisks(this.#connection, definition)]);
     await writeSeed(definition);
     if (discardSave) await this.#removeManagedSave(domain);
     await this.#transition(domain, ["shutoff", "crashed"], paused ? "paused" : "running", async () => {

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { attributeOf, childNamed, childrenNamed, descend, parseXml, textOf, type XmlElement } from "@berth/domain-xml";
 import { readUtf8 } from "@berth/runtime/state/read-file";
-import { filesOfBackups, hasBackupFolderName, statPaths } from "@berth/storage";
+import { knownFilesOfBackups, statPaths } from "@berth/storage";
 import { type Connection, connect } from "node-libvirt";
 import type { FitContext, HostFit, Requirement, Shortfall } from "../host-fit.ts";
 import { cpuObstacle } from "./cpu-comparison.ts";
@@ -63,11 +63,7 @@ export async function findShortfalls(
   const others = new Set(requirements.filter((each) => each.kind !== "path" && each.kind !== "volume"));
   const [statuses, ofBackups, qemuUid, results] = await Promise.all([
     statPaths([...paths, ...directories], context.disks),
-    // This check is periodic, so it looks only at paths with the name of a backup's folder. A start looks at all.
-    filesOfBackups(
-      paths.filter((path) => hasBackupFolderName(path, context.disks)),
-      context.disks,
-    ),
+    knownFilesOfBackups(paths, context.disks),
     directories.length === 0 ? undefined : qemuUidOf(connection),
     Promise.all([...others].map(async (each) => [each, await probe.check(each)] as const)),
   ]);

@@ -1,7 +1,7 @@
 import { childNamed, elementsOf, pairChildren, parseCpuList, parseXml, writeXml } from "@berth/domain-xml";
 import type { DomainStep, Step } from "@berth/planner";
 import type { Connection, Domain } from "node-libvirt";
-import { refuseBackupFiles } from "./backup-disks.ts";
+import { refuseBackupDisks } from "./backup-disks.ts";
 import { isDaemonError } from "./libvirt-failure.ts";
 import { rootOf } from "./migration/running-disks.ts";
 import { refreshPoolsOf } from "./pool-refresh.ts";
@@ -44,7 +44,7 @@ const calls: { readonly [Kind in LiveKind]: LiveCall<Kind> } = {
     const { domains } = connection;
     if (how === "detach") return domains.detachDevice(domain, xml, live, deadline);
     await refreshPoolsOf(connection, rootOf(xml));
-    await refuseBackupFiles(connection, rootOf(xml));
+    await refuseBackupDisks(connection, rootOf(xml));
     return how === "update" ? domains.updateDevice(domain, xml, live, deadline) : attach(connection, domain, xml);
   },
   "set-iothreads": async ({ domains }, domain, { add, remove }) => {

@@ -46,6 +46,8 @@ export interface Backup extends Manifest {
   /** The name of its folder. */
   readonly name: string;
   readonly check?: BackupCheck | undefined;
+  /** Its folder has the file `deleted.json`: policy has deleted the guest after this backup. */
+  readonly precedesDeletion?: boolean;
 }
 
 export interface Folder {
@@ -127,7 +129,10 @@ export class GuestBackups {
     // Whatever precedes a backup of the deleted guest is not the present guest's either.
     const deletedSerial = this.all.find(isOfDeleted)?.serial ?? -1;
     const possible = this.all.filter((backup) => backup.serial > deletedSerial || isRestored(backup));
-    const { series } = possible.find((backup) => isRestored(backup) || hasDiskOf(backup, guest)) ?? {};
+    // A deletion that keeps the disks is followed by a rollback or by a successor, and only the file tells which.
+    const markedSerial = this.all.find(({ precedesDeletion }) => precedesDeletion)?.serial ?? -1;
+    const isOwn = (backup: Backup) => (backup.serial > markedSerial ? hasDiskOf : hasFileOf)(backup, guest);
+    const { series } = possible.find((backup) => isRestored(backup) || isOwn(backup)) ?? {};
     return possible.filter((backup) => backup.series === series);
   }
 
@@ -136,9 +141,16 @@ export class GuestBackups {
     return this.#own.get(guest)?.has(backup) === true;
   }
 
-  /** Release 0.5.0 could continue a deleted guest's series with the backups of its successor, so the guest is asked too. */
+  /**
+   * Groups the backups that may be those of different guests. Release 0.5.0 could continue a deleted guest's series, so
+   * the present guest is asked too. A new file may even have a deleted one's inode, so each deletion ends a group.
+   */
   byOwner(present: GuestIdentity | undefined): readonly (readonly Backup[])[] {
-    const ownerOf = (backup: Backup) => (present && this.isOf(present, backup) ? "present" : backup.series);
+    let deletions = 0;
+    const ownerOf = (backup: Backup) => {
+      if (backup.precedesDeletion) deletions += 1;
+      return `${deletions} ${present && this.isOf(present, backup) ? "present" : backup.series}`;
+    };
     return [...Map.groupBy(this.all, ownerOf).values()];
   }
 
@@ -163,6 +175,10 @@ const chainMax = 40;
 /** Returns the year and month in a backup's name, as one number. */
 export function monthOf({ name }: Pick<Folder, "name">): number {
   return Number(name.slice(0, 6));
+}
+
+function hasFileOf({ disks }: Backup, guest: GuestIdentity): boolean {
+  return disks.some((saved) => guest.disks.some((disk) => isSameDisk(saved, disk) && saved.inode === disk.inode));
 }
 
 /** A local disk gets another fingerprint whenever a migration copies it, so only its path counts. */

@@ -131,3 +131,23 @@ function variablesMisfit({
     ? undefined
     : `its UEFI variables take ${savedBytes} bytes, and the guest's firmware needs ${bytes}`;
 }
+
+/**
+ * Returns the target that each disk of a backup has in the guest now, because a disk may have moved to another bus.
+ * @param present each disk's image, the images below it, and those that it has left
+ * @throws Refusal if two saved disks would get one target
+ */
+export function presentTargets(
+  { disks }: Pick<Backup, "disks">,
+  present: ReadonlyMap<string, readonly string[]>,
+): readonly string[] {
+  const targets = disks.map(({ target, place }) => {
+    const holders = [...present].filter(([, places]) => places.includes(place)).map(([name]) => name);
+    const isVacated = disks.some((other) => present.get(target)?.includes(other.place) ?? true);
+    return holders.includes(target) || !isVacated ? target : (holders[0] ?? target);
+  });
+  const twice = targets.find((target, index) => targets.indexOf(target) < index);
+  if (twice !== undefined)
+    throw new Refusal(`its disk ${twice} is another one than in the backup; restore a copy with --as NAME`);
+  return targets;
+}

@@ -1,11 +1,12 @@
 import {
   disksByTarget,
-  isMovedVolume,
+  hasLeftItsDisk,
   mapDisks,
   parseXml,
   type WrittenDisk,
   withImageOf,
   writeXml,
+  type XmlElement,
 } from "@berth/domain-xml";
 import { disksOf } from "../written-disks.ts";
 
@@ -27,16 +28,20 @@ export interface DiskMoves {
 export function diskMoves(xml: string, before: string | undefined, stated: string | undefined): DiskMoves | undefined {
   if (before === undefined || stated === undefined || before === stated) return undefined;
   const [earlier, wanted] = [disksOf(before), disksOf(stated)];
-  const moved = disksOf(xml).flatMap(({ target, source: { place }, backing }) => {
+  const changed = disksOf(xml).flatMap(({ target, source: { place }, backing }) => {
     const next = wanted.find((disk) => disk.target === target);
     const isAsStated = earlier.some((disk) => disk.target === target && disk.source.place === place);
     if (next === undefined || !isAsStated || next.backing.includes(place)) return [];
-    if ([place, ...backing].some(isMovedVolume)) return [];
     const isNew = ![...backing, ...earlier.map(({ source }) => source.place)].includes(next.source.place);
     return isNew ? [{ target, place, source: next.source }] : [];
   });
   const [definition, policy] = [parseXml(xml), parseXml(stated)];
-  if (moved.length === 0 || !definition.ok || !policy.ok) return undefined;
+  if (!definition.ok || !policy.ok) return undefined;
+  const disks = disksByTarget(definition.root);
+  const moved = changed.filter(
+    ({ target }) => !hasLeftItsDisk(definition.root, disks.get(target) as XmlElement, target),
+  );
+  if (moved.length === 0) return undefined;
   const images = disksByTarget(policy.root);
   const root = mapDisks(definition.root, (disk, target) =>
     moved.some((each) => each.target === target) ? withImageOf(disk, images.get(target) ?? disk) : disk,

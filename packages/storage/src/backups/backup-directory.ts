@@ -9,6 +9,7 @@ import {
   type Catalog,
   type Folder,
   folderName,
+  GuestBackups,
   type Manifest,
 } from "@berth/records/backups/catalog";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -58,6 +59,7 @@ const markerSchema = z.object({ stamp: z.string(), earlier: z.array(z.string()).
 export type FolderProof = { readonly setUp: string } | { readonly besides: string };
 
 const marker = "berth-backups.json";
+const deletionMark = "deleted.json";
 const [absentCode, unprovenCode] = [90, 91];
 /** A host that was away for this many set-ups makes no backup until it has the newest setting. */
 const earlierMax = 32;
@@ -128,11 +130,11 @@ export class BackupDirectory {
   async catalog(uuid?: string): Promise<Catalog> {
     // An operator may have moved a guest's folder to a larger disk, and left a link.
     const script = `find -L . -ignore_readdir_race -mindepth 1 -maxdepth 3 ! -path "./$1" ! -path "./$1/*" -prune -o \\
-      \\( -type d -o -name manifest.json -o -name check.json \\) -printf '%P %T@ %s\\n'`;
+      \\( -type d -o -name manifest.json -o -name check.json -o -name ${deletionMark} \\) -printf '%P %T@ %s\\n'`;
     const lines = (await this.#readAll(script, [uuid ?? "*-*-*-*-*"])).split("\n");
     const stamps = new Map(lines.map((line) => [line.split(" ")[0] ?? "", line]));
     await this.#load(
-      [...stamps].filter(([path]) => path.endsWith(".json")),
+      [...stamps].filter(([path]) => path.endsWith(".json") && !path.endsWith(deletionMark)),
       uuid === undefined,
     );
     const [backups, unreadable, unfinished]: [Backup[], Folder[], Catalog["unfinished"][number][]] = [[], [], []];
@@ -144,7 +146,13 @@ export class BackupDirectory {
       const check = this.#parsed.get(stamps.get(`${path}/check.json`) ?? "") as BackupCheck | undefined;
       if (stamp === undefined) unfinished.push({ ...folder, modifiedMs: 1_000 * Number(line.split(" ")[1]) });
       else if (manifest?.uuid !== own) unreadable.push(folder);
-      else backups.push({ ...manifest, name, check });
+      else
+        backups.push({
+          ...manifest,
+          name,
+          check,
+          ...(stamps.has(`${path}/${deletionMark}`) && { precedesDeletion: true }),
+        });
     }
     return { backups, unreadable, unfinished };
   }
@@ -188,6 +196,14 @@ export class BackupDirectory {
 
   writeCheck({ uuid, name }: Folder, check: BackupCheck): Promise<void> {
     return this.write(`${uuid}/${name}/check.json`, `${JSON.stringify(check)}\n`);
+  }
+
+  /** Marks the newest backup of a guest that policy deletes. Several hosts may do that at once. */
+  async markDeletion(uuid: string): Promise<void> {
+    const [last] = new GuestBackups((await this.catalog(uuid)).backups).all;
+    if (last === undefined || last.precedesDeletion) return;
+    const script = 'cd "$1"; echo "$3" >"$2"; sync "$2" .';
+    await this.#run(script, [`${uuid}/${last.name}`, deletionMark, JSON.stringify({ version: 1 })]);
   }
 
   /**

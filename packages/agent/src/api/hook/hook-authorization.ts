@@ -1,9 +1,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { GuestId } from "@berth/claims";
+import { parseXml } from "@berth/domain-xml";
 import type { StartCheck } from "@berth/records/start/start-check";
 import { disksOf } from "@berth/records/written-disks";
 import { reasonOf } from "@berth/runtime/agent-error";
-import { DiskAccessError, diskHost, unfinishedCopyProblem } from "@berth/storage";
+import { DiskAccessError, diskHost, refuseBackupFiles, unfinishedCopyProblem } from "@berth/storage";
 import type { HostContext } from "../../core/host-context.ts";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
 import type { OwnStarts } from "../../guests/own-starts.ts";
@@ -77,6 +78,8 @@ async function checkData(
     const sources = disksOf(xml).map(({ source }) => source);
     const unfinished = await unfinishedCopyProblem(sources, diskHost(policy.resolveVolume));
     if (unfinished !== undefined) return { kind: "refused", sentence: unfinished };
+    const parse = parseXml(xml);
+    if (parse.ok) await refuseBackupFiles(parse.root, diskHost(policy.resolveVolume));
     await promiseOf(startCheck.admitManual(guest, required, xml, (text) => taskOf(() => acquire(text))));
     return { kind: "allowed" };
   } catch (error) {

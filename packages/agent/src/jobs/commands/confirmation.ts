@@ -18,21 +18,27 @@ export const confirmationSchema = z
 export interface ShownPlan {
   readonly id: string;
   readonly subject: PlanSubject;
+  /** The fingerprints of the guest's disks, because another file may take the path of one. */
+  readonly files: readonly unknown[];
   /** The command, its steps and its files. */
   readonly work: readonly string[];
 }
 
 const digestChars = 8;
+const otherWork = "it would now take other steps, or concern other files";
 
 const parts: readonly (readonly [read: (plan: ShownPlan) => unknown, change: (subject: PlanSubject) => string])[] = [
   [({ subject }) => subject.guest, ({ guest }) => (guest ? `${guest.name} is another guest now` : "the guest is gone")],
-  [({ subject }) => subject.disks, ({ disks }) => `the guest has other disks now (${disks.join(", ") || "none"})`],
-  [({ subject }) => subject.backup, ({ backup }) => `it would now use the backup ${backup}`],
+  [
+    ({ subject, files }) => [subject.disks, files],
+    ({ disks }) => `the guest has other disks now (${disks.join(", ") || "none"})`,
+  ],
+  [({ subject }) => subject.backup, ({ backup }) => (backup ? `it would now use the backup ${backup}` : otherWork)],
   [
     ({ subject }) => subject.snapshot,
-    ({ snapshot }) => `the snapshot is now ${snapshot?.name} of ${snapshot?.created_at}`,
+    ({ snapshot }) => (snapshot ? `the snapshot is now ${snapshot.name} of ${snapshot.created_at}` : otherWork),
   ],
-  [({ work }) => work, () => "it would now take other steps, or concern other files"],
+  [({ work }) => work, () => otherWork],
 ];
 
 export function confirmationOf(plan: ShownPlan): string {
@@ -64,11 +70,14 @@ export function requireConfirmed(plan: ShownPlan, confirmation: string): void {
 
 /**
  * Describes the guest that has this name, even a deleted one whose disks remain. A successor may get its UUID and its
- * paths, but then follows one more deletion. A start or a move changes nothing here.
+ * paths, but then follows one more deletion. A start, or a move on shared storage, changes nothing here.
  */
-export async function guestSubject(name: string, fleet: FleetAccess): Promise<Pick<PlanSubject, "guest" | "disks">> {
+export async function guestSubject(
+  name: string,
+  fleet: FleetAccess,
+): Promise<Pick<PlanSubject, "guest" | "disks"> & Pick<ShownPlan, "files">> {
   const [record, promised] = [(await fleet.snapshot()).recordOf?.(name), fleet.backups?.guest(name)];
-  if ((record ?? promised) === undefined) return { guest: null, disks: [] };
+  if ((record ?? promised) === undefined) return { guest: null, disks: [], files: [] };
   const disks = [
     ...(record?.disks ?? []),
     ...disksOf(record?.xml ?? ""),
@@ -82,5 +91,6 @@ export async function guestSubject(name: string, fleet: FleetAccess): Promise<Pi
       promised: promised !== undefined,
     },
     disks: [...new Set(disks.map(({ source }) => source.place))].sort(),
+    files: (record?.disks ?? []).map(({ ids, inode }) => inode ?? ids[0]),
   };
 }

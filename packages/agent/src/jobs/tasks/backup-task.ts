@@ -52,6 +52,7 @@ import {
   readTaskDisks,
   redefine,
   refusal,
+  requireCompleteDisks,
   requireImages,
   type TaskControl,
   type TaskDependencies,
@@ -186,6 +187,7 @@ async function capture(job: Capture) {
   const disks = (await readTaskDisks(deps, present)).filter(({ element }) => !childNamed(element, "shareable"));
   const why = whyNotSaved(promise, disks, running !== undefined);
   if (why !== undefined) throw refusal(`${guest} cannot be backed up: ${why}`);
+  if (running === undefined) await requireCompleteDisks(deps, guest, next);
   let firmware: SavedGuest["firmware"] = [];
   const readState = async () => {
     firmware = await Promise.all(firmwareLocations(present).map((location) => savedFirmware(job, location)));

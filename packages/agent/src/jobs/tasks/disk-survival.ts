@@ -33,8 +33,12 @@ export async function findLoss(
     other && `the volume ${placeOf(deps, other)} may be newer than the backup`,
     (definedOn !== undefined || hasDomain) && `its domain on ${definedOn ?? deps.home.self} may be newer`,
   ];
+  const bases = (record?.extension?.bases ?? []).filter(({ shared }) => shared).map(({ path }) => path);
+  const lostBases = (await inspect(deps, bases)).flatMap(({ status, shared }, index) =>
+    status.is === "missing" && shared ? { place: bases[index] as string, is: "missing" as const } : [],
+  );
   return lossOf({
-    disks,
+    disks: [...disks, ...lostBases],
     record,
     newerState: reasons.find(Boolean) || undefined,
     processOn: await hostOfProcess(deps, guest),

@@ -47,6 +47,12 @@ export function mergePorts(subject: SnapshotGuest, name: string, stored: MergeIn
   const baseOf = async (overlay: JobOverlay, images: GuestImages) =>
     baseImage(deps, disksByTarget(await images.definition()).get(overlay.target), overlay);
   const watches = new Map<string, WriteWatch>();
+  // Under `root_squash` the agent may not read the base. QEMU's own check of a top image then remains.
+  const watchBase = async (base: string) => {
+    const watch = await watchWrites(base, { signal: job.signal }).catch(() => undefined);
+    if (watch !== undefined) watches.set(base, subject.resources.use(watch));
+    return watch;
+  };
   const progressOf = (overlay: JobOverlay) => (fraction: number) =>
     job.onProgress((overlays.indexOf(overlay) + fraction) / overlays.length);
   const committing = (commit: (images: GuestImages) => Promise<void>) =>
@@ -77,15 +83,14 @@ export function mergePorts(subject: SnapshotGuest, name: string, stored: MergeIn
     beginCommit: (overlay, isTop) =>
       committing(async (images) => {
         if (await images.overlays.isCommitDenied(overlay)) throw deniedCommit(guest, overlay.base);
-        // Under `root_squash` the agent may not read the base. QEMU's own check of a top image then remains.
-        const watch = await watchWrites(overlay.base, { signal: job.signal }).catch(() => undefined);
-        if (watch !== undefined) watches.set(overlay.base, subject.resources.use(watch));
+        await watchBase(overlay.base);
         await images.overlays.beginCommit(overlay, isTop);
       }),
     flushBase: ({ base }) =>
       taskOf(async () => {
         try {
-          await watches.get(base)?.flush();
+          // After a restart of the agent, a new descriptor still gets a failure that no flush has seen.
+          await (watches.get(base) ?? (await watchBase(base)))?.flush();
           return true;
         } catch (error) {
           if (error instanceof WriteFailure) return false;

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { GuestId } from "@berth/claims";
-import { writeXml } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
+import { diskHost, refuseBackupFiles } from "@berth/storage";
 import { promiseOf } from "../../core/tasks.ts";
 import { defineFirst, dropDetachedDisks, nextDefinition } from "../../guests/definitions/next-definition.ts";
 import type { GuestTask } from "../../guests/guest-calls.ts";
@@ -24,6 +24,7 @@ import {
   recordAtHome,
   redefine,
   refusal,
+  requireCompleteDisks,
   requireImages,
   type TaskControl,
   type TaskDependencies,
@@ -46,9 +47,6 @@ const snapshotPlanners = {
   "revert-snapshot": revertSnapshot,
   "delete-snapshot": deleteSnapshot,
 };
-
-/** These tasks would turn half a disk into one that looks complete. */
-const usesDisks = new Set<GuestTask["kind"]>(["grow-disk", "clone", "move-disk", "create-snapshot", "delete-snapshot"]);
 
 /** How soon the copy of a guest that is off ends once the guest is to start. Its lock would keep the guest off. */
 const watchMs = 100;
@@ -76,7 +74,7 @@ export async function withPlannedTask<Result>(
   await redefine(deps, guest);
   await using running = await openIfActive(deps, guest);
   await requireSettled(deps, guest, running !== undefined);
-  if (running === undefined && usesDisks.has(task.kind)) await requireCompleteDisks(deps, guest);
+  if (running === undefined) await requireSoundDisks(deps, guest, task);
   if (task.kind === "create-snapshot" || task.kind === "revert-snapshot" || task.kind === "delete-snapshot") {
     await defineFirst(deps, guest, "libvirt keeps snapshots only for a domain");
     const later = running === undefined ? await dropDetachedDisks(deps, guest) : [];
@@ -128,10 +126,13 @@ async function requireSettled(deps: TaskDependencies, guest: GuestId, isActive: 
   if (elsewhere !== undefined) throw refusal(`the state of ${guest} is not here: ${elsewhere.why}`);
 }
 
-async function requireCompleteDisks(deps: TaskDependencies, guest: GuestId): Promise<void> {
-  const next = await nextDefinition(deps, guest);
-  const why = next && (await promiseOf(deps.startCheck.incompleteCopy(guest, writeXml(next))));
-  if (why !== undefined) throw refusal(`${guest} cannot be used as it is, because ${why}`);
+/** Makes those checks of a start that keep a task from damaging a backup, or from hiding half a copy. */
+async function requireSoundDisks(deps: TaskDependencies, guest: GuestId, { kind }: GuestTask): Promise<void> {
+  const next = kind === "create-disk" || kind === "use-disk" ? undefined : await nextDefinition(deps, guest);
+  if (next === undefined) return;
+  await refuseBackupFiles(next, diskHost(deps.policy.resolveVolume));
+  // A revert may discard the incomplete image.
+  if (kind !== "revert-snapshot") await requireCompleteDisks(deps, guest, next);
 }
 
 async function run(deps: TaskDependencies, guest: GuestId, planned: PlannedTask, control: TaskControl): Promise<void> {

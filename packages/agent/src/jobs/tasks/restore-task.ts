@@ -2,9 +2,12 @@
 
 import { dirname } from "node:path";
 import {
+  backingChain,
   diskDevice,
   disksByTarget,
   hasEncryptedImage,
+  isWritableDisk,
+  leftDisks,
   parseXml,
   readDisk,
   volumeName,
@@ -13,7 +16,7 @@ import {
 } from "@berth/domain-xml";
 import { formatBytes } from "@berth/model";
 import type { BackedUpDisk } from "@berth/records/backups/catalog";
-import { hasNewerFirmware } from "@berth/records/backups/restore-rules";
+import { hasNewerFirmware, presentTargets } from "@berth/records/backups/restore-rules";
 import { uuidIn } from "@berth/records/written-disks";
 import type { Pool } from "@berth/runtime/config/pool";
 import { imageFiles } from "@berth/storage";
@@ -38,7 +41,7 @@ import { copyInto, createAndFill, hostsSentence, type NewVolume, requireRoom, se
 import { diskOf, placeOf, volumeOf } from "./volume-guest.ts";
 
 type Subject = Pick<DiskGuest, "deps" | "guest" | "jobId">;
-type OpenBackup = Awaited<ReturnType<typeof openBackup>>;
+type OpenBackup = ReturnType<typeof withPresentTargets>;
 type Fill = (image: imageFiles.ImageFile, control: TaskControl) => Promise<void>;
 
 interface Destination extends BackedUpDisk {
@@ -51,11 +54,11 @@ interface Destination extends BackedUpDisk {
 export async function restore(subject: Subject, task: TaskOf<"restore">): Promise<PlannedTask> {
   const { deps, guest } = subject;
   const { mode, id, ifLost = false } = task;
-  const opened = await openBackup(task.source);
-  const { backup, saved } = opened;
   const record = mode === "replace" ? deps.startCheck.recordOf(guest) : undefined;
   const parse = parseXml(record?.xml ?? "");
   const present = parse.ok ? parse.root : undefined;
+  const opened = withPresentTargets(await openBackup(task.source), present);
+  const { backup, saved } = opened;
   const lossNow = async (created?: readonly string[]) => {
     const loss = await findLoss(deps, guest, backup, present ?? saved.definition, created);
     if ("waitsFor" in loss) throw refusal(`${guest} is not restored, because ${loss.waitsFor}`);
@@ -110,6 +113,23 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
   };
 }
 
+/** Gives the backup's disks the targets that they have in the guest now. `imageOf` finds their files. */
+function withPresentTargets(opened: Awaited<ReturnType<typeof openBackup>>, present: XmlElement | undefined) {
+  const { directory, backup } = opened;
+  const placesOf = (disk: XmlElement, target: string) => [
+    ...[disk, ...backingChain(disk)].flatMap((image) => readDisk(image)?.place ?? []),
+    ...(present ? leftDisks(present) : []).flatMap((left) => (left.target === target ? left.source : [])),
+  ];
+  const disks = [...(present ? disksByTarget(present) : [])].filter(([, disk]) => isWritableDisk(disk));
+  const targets = presentTargets(backup, new Map(disks.map(([target, disk]) => [target, placesOf(disk, target)])));
+  const images = new BackupImages(directory, backup);
+  return {
+    ...opened,
+    backup: { ...backup, disks: backup.disks.map((disk, index) => ({ ...disk, target: targets[index] as string })) },
+    imageOf: (target: string) => images.imageOf(backup.disks[targets.indexOf(target)]?.target ?? target),
+  };
+}
+
 async function verifyChain({ directory, chain }: OpenBackup, control: TaskControl): Promise<void> {
   for (const [index, backup] of chain.entries()) {
     const onProgress = (fraction: number) => control.onProgress((index + fraction) / chain.length, "verifying");
@@ -122,10 +142,9 @@ async function verifyChain({ directory, chain }: OpenBackup, control: TaskContro
 async function destinationsOf(
   { guest }: Subject,
   { id, mode }: TaskOf<"restore">,
-  { directory, backup, saved }: OpenBackup,
+  { backup, saved, imageOf }: OpenBackup,
   present: XmlElement | undefined,
 ): Promise<readonly Destination[]> {
-  const images = new BackupImages(directory, backup);
   const elements = new Map([...disksByTarget(saved.definition), ...disksByTarget(present ?? saved.definition)]);
   return Promise.all(
     backup.disks.map(async (disk) => ({
@@ -134,7 +153,7 @@ async function destinationsOf(
       name: volumeName(guest, disk.target, id, mode !== "copy"),
       element: elements.get(disk.target),
       // The verification reports an image that cannot be read.
-      usedBytes: await imageFiles.copyBytes(images.imageOf(disk.target)).catch(() => 0),
+      usedBytes: await imageFiles.copyBytes(imageOf(disk.target)).catch(() => 0),
     })),
   );
 }
@@ -148,11 +167,10 @@ async function planDisks(
 ): Promise<PlannedDisks> {
   const pools = await Promise.all(disks.map((disk) => poolOf(subject, task, opened.saved, disk)));
   const first = pools.find((pool) => pool !== undefined);
-  const images = new BackupImages(opened.directory, opened.backup);
   const fillEach = async (control: TaskControl, fillOf: (index: number) => Fill) => {
     for (const [index, { target }] of disks.entries()) {
       const onProgress = (fraction: number) => control.onProgress((index + fraction) / disks.length, "copying");
-      await serveImage(images.imageOf(target), control.signal, (image, signal) =>
+      await serveImage(opened.imageOf(target), control.signal, (image, signal) =>
         fillOf(index)(image, { ...control, signal, onProgress }),
       );
     }

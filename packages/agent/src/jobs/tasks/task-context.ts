@@ -1,5 +1,5 @@
 import { type GuestId, type HostId, isRecordCurrent, versionHost } from "@berth/claims";
-import { disksByTarget, imageFormat, writtenDisks, type XmlElement } from "@berth/domain-xml";
+import { disksByTarget, imageFormat, writeXml, writtenDisks, type XmlElement } from "@berth/domain-xml";
 import { GuestImages } from "@berth/drivers/libvirt/guest-images";
 import { sourceAt } from "@berth/records/disks";
 import type { RebuildKeeper } from "@berth/records/rebuild/rebuild-keeper";
@@ -236,4 +236,10 @@ export async function freePath(deps: TaskDependencies, stem: string, extension =
 /** Names the command for a logical volume, which Berth does not change because other hosts may share its group. */
 export function lvmHint(path: string | undefined, command: string): string {
   return /^\/dev\/[^/]+\/[^/]+$/.test(path ?? "") ? `, on LVM with \`${command} ${path}\`` : "";
+}
+
+/** A copy, a snapshot or a growth would turn half a disk into one that looks complete. */
+export async function requireCompleteDisks(deps: TaskDependencies, guest: GuestId, definition: XmlElement) {
+  const why = await promiseOf(deps.startCheck.incompleteCopy(guest, writeXml(definition)));
+  if (why !== undefined) throw refusal(`${guest} cannot be used as it is, because ${why}`);
 }

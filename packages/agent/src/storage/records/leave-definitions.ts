@@ -13,6 +13,7 @@ import { isComplete, type StoredRecord, storageOf } from "@berth/records/state-r
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { diskHost } from "@berth/storage";
+import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
 import { definitionIn } from "../../guests/definitions/definition-in.ts";
 import { definitionsPath } from "../../store/definitions-path.ts";
 import { inspectFirmware, installFirmware } from "./firmware-state.ts";
@@ -77,6 +78,15 @@ export async function defineRecordedGuests(config: BerthConfig, self: string): P
       const problem = isUsableElsewhere(record)
         ? await define(record, connections, config.stateDir, self).catch(reasonOf)
         : `some of its data is only on ${host}`;
+      // libvirt would start an earlier definition from outdated data.
+      const hypervisor = await hypervisorOf(record, connections);
+      for (const domain of problem === undefined ? [] : identitiesOf(record))
+        await undefineWithCopy(hypervisor, domain, config.stateDir);
+      if (problem === undefined && record.policy !== undefined)
+        new AppliedDefinitions(config).put(record.uuid, {
+          stated: record.policy.stated,
+          applied: record.policy.applied ?? record.xml,
+        });
       const note =
         problem === undefined
           ? `${guest} is now defined here, as ${host} last recorded it.`
