@@ -72,8 +72,11 @@ export function testFailingCopies(faults: readonly StorageFault[], { isFuse }: {
     });
 
     if (isFuse) {
-      const addPool = async () =>
-        (await run("get pools")).includes("thin ") || (await run(`pool add thin dir:${storage.path}/pool`));
+      let added: Promise<string> | undefined;
+      const addPool = () => {
+        added ??= run(`pool add thin dir:${storage.path}/pool`);
+        return added;
+      };
 
       test("fails a new guest", async () => {
         await addPool();

@@ -32,7 +32,11 @@ function host({ isMember = true } = {}) {
       return { code, stderr: stderr.join("") };
     },
     async serve(respond: (resource: string) => FenceResponse) {
-      const agent = { fencePeer: async (resource: string) => respond(resource), onEvent: () => () => {} };
+      const agent = {
+        fencePeer: async (resource: string) => respond(resource),
+        onEvent: () => () => {},
+        snapshot: () => ({ self: "h1" }),
+      };
       const config = { socketPath: join(directory, "agent.sock"), socketGroup: "", httpListen: "", httpNames: [] };
       const api = await startApi({ agent: agent as unknown as RunningAgent, config, log: silent });
       onTestFinished(() => api.close());

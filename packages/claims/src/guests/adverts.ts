@@ -10,7 +10,7 @@ import { type ControllerContext, memoryLeftKib } from "./context.ts";
 import { allowProposal } from "./state/candidacy.ts";
 import { ownedClaim } from "./state/claim.ts";
 import { learnClaim, learnPin } from "./state/known-claim.ts";
-import { effectivePromise, type GuestState, isActive, isUnknown } from "./state.ts";
+import { effectivePromise, type GuestState, isActive, isSeenExecuting, isUnknown } from "./state.ts";
 
 /** Free memory is reported in steps of 64 MiB, so that small changes cause no gossip. */
 const memoryStepKib = 65_536;
@@ -132,9 +132,10 @@ export function learnFromGossip(
 
 export function hostsRunning(context: ControllerContext, uuid: string, now: Now): readonly string[] {
   const running = context.gossip.store.uuid(uuid).filter(({ advert }) => advert.state === "running");
-  const current = running.filter(
-    ({ origin, advert }) =>
-      origin === context.self || (isFresh(context, origin, now) && !isOutlived(context, origin, advert)),
+  const current = running.filter(({ origin, advert }) =>
+    origin === context.self
+      ? isSeenExecuting(context.all.get(advert.guest))
+      : isFresh(context, origin, now) && !isOutlived(context, origin, advert),
   );
   return [...new Set(current.map(({ origin }) => origin))].sort();
 }

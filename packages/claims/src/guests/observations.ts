@@ -13,7 +13,7 @@ import { free } from "./state/claim.ts";
 import { cancelStopping } from "./state/departure.ts";
 import { forgetFeedEntry, observe } from "./state/process.ts";
 import { discardRun } from "./state/runs.ts";
-import { type GuestState, isUnknown } from "./state.ts";
+import { type GuestState, isSeenExecuting, isUnknown } from "./state.ts";
 
 export function applyObservations(context: ControllerContext, observed: readonly GuestObservation[], now: Now): void {
   const seen = new Set<GuestId>();
@@ -22,12 +22,7 @@ export function applyObservations(context: ControllerContext, observed: readonly
     if (state === "off" && autostart !== true && !context.all.has(guest)) continue;
     seen.add(guest);
     const g = stateOf(context, guest);
-    applyObservation(
-      context,
-      g,
-      isEndingPaused(g, observation) ? { ...observation, state: "paused" } : observation,
-      now,
-    );
+    applyObservation(context, g, observation.isShuttingDown ? whileEnding(g, observation) : observation, now);
   }
   for (const g of context.all.values())
     if (!seen.has(g.guest) && (g.observed !== undefined || g.awaitsObservation || g.resumeInFlight))
@@ -37,11 +32,13 @@ export function applyObservations(context: ControllerContext, observed: readonly
 
 /**
  * libvirt reports a domain as shutting down while it destroys it. A paused copy does not execute meanwhile, and must not
- * be advertised as a second running one.
+ * be advertised as a second running one. A copy that was executing still counts as executing.
  */
-function isEndingPaused({ observed, forced }: GuestState, seen: GuestObservation): boolean {
-  const isSamePaused = observed?.state === "paused" && observed.process?.pid === seen.process?.pid;
-  return seen.isShuttingDown === true && isSamePaused && forced?.kind === "destroy";
+function whileEnding(g: GuestState, seen: GuestObservation): GuestObservation {
+  const isSamePaused = g.observed?.state === "paused" && g.observed.process?.pid === seen.process?.pid;
+  if (isSamePaused && g.forced?.kind === "destroy") return { ...seen, state: "paused" };
+  const { isShuttingDown: _, ...executing } = seen;
+  return isSeenExecuting(g) ? executing : seen;
 }
 
 function applyObservation(

@@ -74,6 +74,11 @@ export function isUnknown(g: GuestState): boolean {
   return g.observed?.unknownReason !== undefined;
 }
 
+/** Fencing also takes a copy as running whose state is unknown, or that was first seen while it ended. */
+export function isSeenExecuting(g: GuestState | undefined): boolean {
+  return g?.observed?.state === "running" && !isUnknown(g) && g.observed.isShuttingDown !== true;
+}
+
 export function effectivePromise(g: GuestState): PromisedGuest | undefined {
   return g.promise ?? g.lastPromise;
 }

@@ -353,6 +353,24 @@ test.each([
   expect(alarms.map(({ text }) => text.replace(/ h\d, h\d$/, ""))).toEqual(expected);
 });
 
+test.each([{ unknownReason: "no answer" }, { isShuttingDown: true }] as const)(
+  "a host raises no duplicate alarm about a copy that it has not seen executing: %o",
+  (doubt) => {
+    const { fleet, owner } = settled();
+    const { domains, hanging } = fleet.machine(owner);
+    const copy = domains.get("g");
+    fleet.drop = (from, to) => from === owner || to === owner;
+    fleet.advanceUntil(() => fleet.running("g").some((host) => host !== owner), 10_000);
+    fleet.drop = () => false;
+    fleet.advanceUntil(() => !fleet.running("g").includes(owner) && domains.get("g")?.state !== "paused", 10_000);
+    hanging.add("destroy").add("suspend");
+    if (copy !== undefined) domains.set("g", { ...copy, state: "running", ...doubt });
+    fleet.observe(owner);
+    fleet.advance(3_000);
+    expect(fleet.machine(owner).notes.filter(({ code }) => code === "DUPLICATE_GUEST")).toEqual([]);
+  },
+);
+
 test("a host advertises its load as soon as it has claimed its guests", () => {
   const fleet = new SmallFleet({ hosts: five, guests: names(10).map((g) => promised(g)) });
   fleet.advanceUntil(() => names(10).every((g) => fleet.running(g).length === 1), 6_000);
