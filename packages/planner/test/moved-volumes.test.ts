@@ -68,3 +68,19 @@ test.each([
     [...disksByTarget(domain)].map(([target, disk]) => [target, describeSource(disk)]);
   expect(sources(inPolicy(withDisks(wanted)))).toEqual(sources(withDisks(expected)));
 });
+
+test.each([
+  ["whatever its present disk is called", { vda: "old" }, { vda: "tidy" }],
+  ["on another bus", { sda: "old" }, { sda: "tidy" }],
+])("no rollback returns a guest to a disk that it has left, %s", (_, wanted, expected) => {
+  const entry = newElement("berth-left:disk", { target: "vda", source: "/srv/old.qcow2" });
+  const current = withChild(on("tidy"), newElement("metadata", {}, [newElement("berth-left:disks", {}, [entry])]));
+  expect(writeXml(keptImages(withDisks(wanted), on("tidy"), current).inPolicy(withDisks(wanted)))).toBe(
+    writeXml(withDisks(expected)),
+  );
+});
+
+test("a disk that the first policy puts on another bus does not also keep its old target", () => {
+  const { withoutRetargeted } = keptImages(withDisks({ sda: "db" }), undefined, withDisks({ vda: "db", vdb: "extra" }));
+  expect([...disksByTarget(withoutRetargeted(withDisks({ vda: "db", vdb: "extra" }))).keys()]).toEqual(["vdb"]);
+});

@@ -60,6 +60,10 @@ const kinds = {
   grown: `${written("")}; qemu-img resize $f 9T`,
   shrunk: `${written("")}; qemu-img resize --shrink $f 2M`,
   discarded: `${written("")}; qemu-io -d unmap -c 'discard 1G 1M' $f`,
+  "trimmed, with a deleted snapshot": `qemu-img create -f qcow2 $f 2G; qemu-io -d unmap -c 'write 1M 1M' -c 'discard 1G 1G' $f
+    qemu-img snapshot -c one $f; qemu-img snapshot -d one $f`,
+  "trimmed at its end": `qemu-img create -f qcow2 $f 2G
+    qemu-io -d unmap -c 'write 1M 1M' -c 'discard 1G 1G' -c 'write 8M 2M' -c flush -c 'discard 8M 2M' $f`,
   snapshots: `${written("")}; qemu-img snapshot -c one $f; qemu-io -c 'write 1M 200k' $f; qemu-img snapshot -c two $f`,
   "data of a snapshot alone": `${written("")}; qemu-img snapshot -c a $f; qemu-img snapshot -c b $f; qemu-img snapshot -c c $f
     qemu-io -c 'write 1M 1M' $f; qemu-img snapshot -d b $f; qemu-img snapshot -c d $f; qemu-img snapshot -a a $f`,

@@ -30,6 +30,16 @@ describe("a guest's backups", () => {
     expect(serials([unrecorded(1, 0), unrecorded(2, 3)])).toEqual([2]);
   });
 
+  test("pass a deletion that kept the disks only to a guest with the same file", () => {
+    const file = (inode: string) => ({ ...disk, shared: false, ids: [inode], inode });
+    const backups = new GuestBackups([backup(1, undefined, { disks: [file("1")], precedesDeletion: true })]);
+    const count = (guest: Partial<GuestIdentity>) => backups.of({ ...db, ...guest }).length;
+    expect([count({ disks: [file("1")] }), count({ disks: [file("2")] })]).toEqual([1, 0]);
+    expect(count({ disks: [{ ...file("2"), place: "/srv/other.qcow2" }], earlierPlaces: [disk.place] })).toBe(0);
+    const later = new GuestBackups([...backups.all, backup(2, undefined, { series: "second", disks: [file("2")] })]);
+    expect(later.of({ ...db, disks: [file("3")] }).map(({ serial }) => serial)).toEqual([2]);
+  });
+
   test("return to a deleted guest that is restored from one of them", () => {
     const restored = { disks: [{ ...disk, place: "/srv/restored.qcow2" }], deletedEpoch: 3 };
     expect([own({ ...restored, restoredSeries: ["first"] }), own({ ...restored, restoredSeries: ["x"] })]).toEqual([

@@ -7,6 +7,7 @@ import {
   hasNewerFirmware,
   type LossFacts,
   lossOf,
+  presentTargets,
 } from "../../src/backups/restore-rules.ts";
 import type { StateRecord } from "../../src/state-record.ts";
 import { backup, catalogOf, chain, damaged, db, disk, nameOf, timeOf } from "./example-backups.ts";
@@ -135,5 +136,26 @@ describe("saved firmware state", () => {
     const sizes = { savedBytes: 4, templateBytes: 4, presentBytes: 4 };
     const facts = { saved: { nvram, tpm }, present: { nvram, tpm }, hasTpmState: true, ...sizes, ...change };
     expect(firmwareMisfit(facts)).toEqual(misfit && expect.stringContaining(misfit));
+  });
+});
+
+describe("the targets of a backup's disks", () => {
+  const saved = { disks: ["a", "b"].map((name) => ({ ...disk, target: `vd${name}`, place: name })) };
+  const targets = (present: Record<string, readonly string[]>) =>
+    presentTargets(saved, new Map(Object.entries(present)));
+
+  test.each([
+    ["stay as they are", { vda: ["a"], vdb: ["b"] }, ["vda", "vdb"]],
+    ["follow a disk to another bus", { sda: ["restored", "a"], vdb: ["b"] }, ["sda", "vdb"]],
+    ["follow two disks that have changed places", { vda: ["b"], vdb: ["a"] }, ["vdb", "vda"]],
+    ["stay where the guest has neither the disk nor its target", { vdb: ["b"] }, ["vda", "vdb"]],
+    ["stay if a newer disk has the target", { vda: ["new"], vdb: ["b"], vdc: ["a"] }, ["vda", "vdb"]],
+    ["stay if the target and an earlier disk both come from it", { sda: ["a"], vda: ["new", "a"] }, ["vda", "vdb"]],
+  ])("%s", (_, present, expected) => {
+    expect(targets(present)).toEqual(expected);
+  });
+
+  test("are refused if two disks would get the same one", () => {
+    expect(() => targets({ vdb: ["a"] })).toThrow("its disk vdb is another one than in the backup; restore a copy");
   });
 });

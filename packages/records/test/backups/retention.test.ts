@@ -41,6 +41,12 @@ describe("retention", () => {
     expect(expired([backup(1), backup(2), ...successor], 13)).toEqual([1]);
   });
 
+  test("keeps the last backup before each deletion, even if the next guest cannot be told from the deleted one", () => {
+    const marked = { precedesDeletion: true };
+    const backups = [backup(1), backup(2, undefined, marked), backup(3), backup(4, undefined, marked), backup(5)];
+    expect(expired([...backups, ...chain(10, 13)], 13)).toEqual([5, 3, 1]);
+  });
+
   test("expires nothing merely because the clock has jumped", () => {
     const daily = [1, 2, 3].map((day) => backup(day));
     expect(expired(daily, 4_000)).toEqual([]);
