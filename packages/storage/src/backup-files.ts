@@ -44,16 +44,22 @@ export async function knownFilesOfBackups(paths: readonly string[], host: DiskHo
   return found;
 }
 
+/** Keeps a file of a backup from being used, whatever policy or virsh has defined. */
+export async function refuseBackupFiles(...query: Parameters<typeof backupFileOf>): Promise<void> {
+  const file = await backupFileOf(...query);
+  if (file !== undefined) throw new AgentError("REFUSED", `${file} belongs to a backup`, { remedy: backupFileRemedy });
+}
+
 /**
- * Keeps a file of a backup from being used as a disk, a medium or a backing image, whatever policy or virsh has defined.
+ * Returns a file of a backup that is among the disks, the media and the backing images.
  * @param root a domain, or a device that is to be plugged in
  * @param volumePath resolves a volume of one of libvirt's pools
  */
-export async function refuseBackupFiles(
+export async function backupFileOf(
   root: XmlElement,
   host: DiskHost,
   volumePath = async (image: XmlElement) => host.resolveVolume?.(readDisk(image)?.place ?? "")?.place,
-): Promise<void> {
+): Promise<string | undefined> {
   const disks = root.name === "disk" ? [root] : childrenNamed(descend(root, "devices") ?? root, "disk");
   const pathOf = async (image: XmlElement) =>
     readDisk(image)?.type === "volume" ? volumePath(image).catch(() => undefined) : readDisk(image)?.place;
@@ -66,6 +72,5 @@ export async function refuseBackupFiles(
     return [...stated, ...((followsHeader && (await headerChain(path ?? "", host))) || [])];
   });
   const paths = (await Promise.all(chains)).flat().filter((path) => path !== undefined);
-  const [file] = await filesOfBackups(paths, host);
-  if (file !== undefined) throw new AgentError("REFUSED", `${file} belongs to a backup`, { remedy: backupFileRemedy });
+  return (await filesOfBackups(paths, host))[0];
 }

@@ -11,7 +11,13 @@ export type {
   StoreState,
 } from "./backend.ts";
 export { canHang, isRemoteMount, storageBackends } from "./backend-table.ts";
-export { backupFileRemedy, filesOfBackups, knownFilesOfBackups, refuseBackupFiles } from "./backup-files.ts";
+export {
+  backupFileOf,
+  backupFileRemedy,
+  filesOfBackups,
+  knownFilesOfBackups,
+  refuseBackupFiles,
+} from "./backup-files.ts";
 export type { BlockDevice } from "./block-device.ts";
 export { acquireDisk, cachedMetadataOf, sharedPoolOf } from "./cached-metadata.ts";
 export {

@@ -64,3 +64,12 @@ test("neither virsh nor a job writes to a backup's file that has become a stoppe
   await expect(backups.site.owner.libvirtd.run("virsh", "start", "app")).rejects.toThrow("Failed to start");
   await backups.berth("backup verify app");
 });
+
+test("a guest that runs on an overlay of a backup is not imported", async () => {
+  const [{ name } = { name: "" }] = await backups.list("app");
+  await backups.site.sh(
+    `chmod -R a+rX backup; qemu-img create -f qcow2 -F qcow2 -b backup/*/*/${name}/vda.qcow2 top.qcow2`,
+  );
+  await backups.startOutside("top", diskXml("top.qcow2"));
+  await expect.poll(() => backups.refusal("import top --push"), soon).toContain("belongs to a backup");
+});

@@ -44,8 +44,8 @@ export class BackupSite {
     for (const { libvirtd } of this.site.fleet.hosts) await libvirtd.run("sh", "-ec", script);
   }
 
-  /** Starts a guest with virsh on h2, and has the fleet adopt it. */
-  async adopt(guest: string, devices: string, firmware: "bios" | "uefi" = "bios", edit = (xml: string) => xml) {
+  /** Starts a guest with virsh on h2. */
+  async startOutside(guest: string, devices: string, firmware: "bios" | "uefi" = "bios", edit = (xml: string) => xml) {
     const file = `${this.site.fleet.folder}/adopted.xml`;
     const xml = `<domain type='qemu'><name>${guest.replaceAll("&", "&amp;")}</name><memory unit='MiB'>16</memory>${osXml(firmware)}
       <devices><controller type='usb' model='none'/><memballoon model='none'/>${devices}</devices></domain>`;
@@ -55,6 +55,12 @@ export class BackupSite {
       ["start", guest],
     ])
       await this.site.owner.libvirtd.run("virsh", ...words);
+  }
+
+  /** Starts a guest with virsh on h2, and has the fleet adopt it. */
+  async adopt(...definition: Parameters<BackupSite["startOutside"]>) {
+    const [guest] = definition;
+    await this.startOutside(...definition);
     await expect.poll(() => this.berth(`import ${guest} --host h2|h3 --push`), soon).toBeDefined();
     await expect.poll(() => this.berth(`explain ${guest}`), soon).toContain("h2 owns it");
   }

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { expect, test } from "vitest";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { berth } from "../../support/fleet/moving-fleet.ts";
@@ -73,7 +73,7 @@ test("the next owner finishes a merge that a power cut has interrupted, or has k
   await run("snapshot create deep later");
   await Promise.all([beginMerge("db", 2).then(() => sh("virsh blockjob db vda --bandwidth 1")), beginMerge("deep", 2)]);
   await fleet().host("h1").daemon("agent").kill();
-  await expect.poll(() => existsSync(`${fleet().storage}/deep-vda.before.qcow2`), quickly).toBe(false);
+  await expect.poll(() => sh("virsh dumpxml deep"), quickly).not.toContain("deep-vda.before.qcow2");
   await fleet().host("h1").powerCut();
   await expect.poll(unfinishedJobs, { timeout: 150_000, interval: 2_000 }).toEqual([]);
   expect(await h2.sh("echo db* deep*")).toBe("db.raw deep-vda.later.qcow2 deep.raw");

@@ -14,6 +14,7 @@ import {
 import { isActive, type ObservedDomain, type ObservedNetwork, operands, redact, whyUnknown } from "@berth/model";
 import { describeStep } from "@berth/planner";
 import { canonify } from "@berth/policy";
+import { backupFileOf, backupFileRemedy, diskHost } from "@berth/storage";
 import type { BerthHost, HostObservation } from "./converge.ts";
 import { canBePromised, type Existing, importedPolicy } from "./imported-policy.ts";
 
@@ -76,12 +77,14 @@ export async function readHypervisor(
     state === "unknown" ? state : "domains",
   );
   const guests = await host.guestDefinitions(uri, namesOf(domains));
-  const used = new Set([...guests.texts.values()].flatMap(networksIn));
+  const onBackups = await guestsOnBackups(guests.texts);
+  const texts = new Map([...guests.texts].filter(([name]) => !onBackups.has(name)));
+  const used = new Set([...texts.values()].flatMap(networksIn));
   // A promised network is active and set to autostart, so importing any other network would change it.
   const needed = observed.observation.networks.filter(({ name }) => used.has(name));
   const kept = needed.filter(({ active, autostart }) => active && autostart);
   const networks = await host.networkDefinitions(uri, namesOf(kept));
-  const refused = [...guests.refused, ...networks.refused];
+  const refused = [...guests.refused, ...onBackups, ...networks.refused];
   return {
     existing: [
       ...[...networks.texts].map(([name, xml]) => ({
@@ -91,7 +94,7 @@ export async function readHypervisor(
         state: "create" as const,
       })),
       ...domains.flatMap(({ name, state }) => {
-        const xml = guests.texts.get(name);
+        const xml = texts.get(name);
         return xml === undefined ? [] : [{ name, xml, type: typeIn(xml) ?? type, state: stateOf(state) }];
       }),
     ],
@@ -104,6 +107,17 @@ export async function readHypervisor(
       ),
     ],
   };
+}
+
+/** Berth would never start such a guest again, and the retention would delete its file. Returns the reasons. */
+async function guestsOnBackups(texts: ReadonlyMap<string, string>): Promise<ReadonlyMap<string, string>> {
+  const found = new Map<string, string>();
+  for (const [name, xml] of texts) {
+    const parse = parseXml(xml);
+    const file = parse.ok ? await backupFileOf(parse.root, diskHost()) : undefined;
+    if (file !== undefined) found.set(name, `${file} belongs to a backup. ${backupFileRemedy}`);
+  }
+  return found;
 }
 
 /** One connection can serve several guest types, as the embedded hypervisor's does, so the XML decides. */
