@@ -133,14 +133,15 @@ class Scan {
 
   /**
    * `qemu-img convert` fills one L2 table after the other, and writes each only when it begins the next or ends. So an
-   * interrupted one leaves an empty last table, directly followed by its data. A discard also leaves an empty table, but
-   * the unused clusters after it are then holes, or the few tables of a deleted snapshot.
+   * interrupted one leaves an empty last table between the data of the one before and its own. A discard also leaves
+   * empty tables, but they are adjacent, or are followed by holes or by the few tables of a deleted snapshot.
    */
   async #isAbandoned(l2Tables: readonly L2Table[], lastEntries: Buffer): Promise<boolean> {
     const { version, snapshots, clusterBytes } = this.#header;
     const last = l2Tables.at(-1);
     if (last === undefined || version < 3 || snapshots.count > 0) return false;
-    if (l2Tables.some(({ offset }) => offset > last.offset) || !isZeros(lastEntries)) return false;
+    const isAfterData = l2Tables.every(({ offset }) => offset === last.offset || offset < last.offset - clusterBytes);
+    if (!isAfterData || !isZeros(lastEntries)) return false;
     const offsets = Array.from(
       { length: abandonedClustersMin },
       (_, index) => last.offset + (index + 1) * clusterBytes,

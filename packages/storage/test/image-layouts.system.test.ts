@@ -64,6 +64,9 @@ const kinds = {
     qemu-img snapshot -c one $f; qemu-img snapshot -d one $f`,
   "trimmed at its end": `qemu-img create -f qcow2 $f 2G
     qemu-io -d unmap -c 'write 1M 1M' -c 'discard 1G 1G' -c 'write 8M 2M' -c flush -c 'discard 8M 2M' $f`,
+  "trimmed on storage without holes": `qemu-img create -f qcow2 $f 2G
+    qemu-io -d unmap --image-opts driver=qcow2,pass-discard-request=off,file.filename=$f \\
+      -c 'write 1M 1M' -c 'discard 1G 1G' -c 'write 8M 2M' -c flush -c 'discard 8M 2M'`,
   snapshots: `${written("")}; qemu-img snapshot -c one $f; qemu-io -c 'write 1M 200k' $f; qemu-img snapshot -c two $f`,
   "data of a snapshot alone": `${written("")}; qemu-img snapshot -c a $f; qemu-img snapshot -c b $f; qemu-img snapshot -c c $f
     qemu-io -c 'write 1M 1M' $f; qemu-img snapshot -d b $f; qemu-img snapshot -c d $f; qemu-img snapshot -a a $f`,
