@@ -1,4 +1,5 @@
 /** Cockpit on one host with the package and a ROM guest. Each test continues from the previous one's state. */
+import { once } from "node:events";
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
@@ -124,7 +125,9 @@ it("brings up a clone that policy keeps down, and resets it", async () => {
 it("deletes no disk that was attached after the dry run", async () => {
   await fill("Delete", { "--disks": true });
   await textOf(":modal [role=status]").toContain("Nothing has changed yet");
-  run("qemu-img create -f qcow2 /srv/payroll.qcow2 1M; berth attach web3 --disk /srv/payroll.qcow2");
+  // A job asks the gate in this process, which `run` would block.
+  const attach = "qemu-img create -f qcow2 /srv/payroll.qcow2 1M; berth attach web3 --disk /srv/payroll.qcow2";
+  expect(await once(machines.host("h1").start(attach), "exit")).toEqual([0, null]);
   await click(":modal [name=proceed]");
   await textOf(":modal").toMatch(/the plan has changed.*payroll.*The command failed/s);
   expect(run("ls /srv/payroll.qcow2; virsh domstate web3")).toMatch(/^\/srv\/payroll.qcow2\nrunning/);

@@ -29,6 +29,7 @@ test("the last host defines a guest that was stopped on a removed host, with its
   await h2.write("archive", 1);
   await h2.sh(`printf boot | dd of=${variables} conv=notrunc`);
   await h1.run("stop archive");
+  await h1.run("attach archive --disk 4M");
   await h1.write("cloud", 2);
   await h1.run("snapshot create cloud early");
   await h1.run("clone cloud template --down");
@@ -45,6 +46,7 @@ test("the last host defines a guest that was stopped on a removed host, with its
   await h1.sh("virsh start archive");
   expect(await h1.sh(`head -c 4 ${variables}; virsh snapshot-list archive --name`)).toBe("bootkept");
   expect(await h1.contents("archive")).toBe("01 00");
+  expect(await h1.sh("virsh domblklist archive")).toContain("archive-vdb.qcow2");
 });
 
 test("leaving prints the autostart commands of the running guests, and names what a guest lacks", () => {

@@ -72,21 +72,19 @@ export async function defineRecordedGuests(config: BerthConfig, self: string): P
   const results: RecordedDefinition[] = [];
   try {
     for (const record of records) {
-      const { guest, host, applied, extension } = record;
+      const { guest, host, extension } = record;
       const isFormer = extension?.off === "removed" || extension?.off === "deleted";
-      if (applied || isFormer || records.some((other) => isLaterName(other, record))) continue;
+      if (record.applied || isFormer || records.some((other) => isLaterName(other, record))) continue;
       const problem = isUsableElsewhere(record)
         ? await define(record, connections, config.stateDir, self).catch(reasonOf)
         : `some of its data is only on ${host}`;
-      // libvirt would start an earlier definition from outdated data.
-      const hypervisor = await hypervisorOf(record, connections);
-      for (const domain of problem === undefined ? [] : identitiesOf(record))
-        await undefineWithCopy(hypervisor, domain, config.stateDir);
-      if (problem === undefined && record.policy !== undefined)
-        new AppliedDefinitions(config).put(record.uuid, {
-          stated: record.policy.stated,
-          applied: record.policy.applied ?? record.xml,
-        });
+      const applied = new AppliedDefinitions(config);
+      if (problem !== undefined) {
+        // libvirt would start an earlier definition from outdated data.
+        const hypervisor = await hypervisorOf(record, connections);
+        for (const domain of identitiesOf(record)) await undefineWithCopy(hypervisor, domain, config.stateDir);
+      } else if (record.policy === undefined) applied.forget(record.uuid);
+      else applied.put(record.uuid, { applied: record.xml, ...record.policy });
       const note =
         problem === undefined
           ? `${guest} is now defined here, as ${host} last recorded it.`
