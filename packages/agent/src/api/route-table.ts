@@ -278,9 +278,12 @@ export const routes: readonly Route[] = [
     "/v1/leave",
     "the last host leaves its fleet with its guests running; 202 once the agent is stopping",
     { 202: "LeaveResult" },
-    z.strictObject({ operator: text }),
-    async ({ agent, log, response }, { operator }) => {
-      const notes = await agent.leave(operator);
+    z.strictObject({
+      operator: text,
+      prepared: z.boolean().optional().describe("`berth fleet leave --prepare` has just defined the guests here"),
+    }),
+    async ({ agent, log, response }, { operator, prepared }) => {
+      const notes = await agent.leave(operator, prepared);
       log.warn("OPERATOR_COMMAND", "operator command on the local socket: leave", { audit: true, operator });
       response.statusCode = 202;
       return { taken: "leave" as const, notes };

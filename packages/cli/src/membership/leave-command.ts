@@ -206,7 +206,7 @@ async function leaveWithGuests(leaving: LeavingHost, options: LeaveOptions, sess
   const started = await startedGuests(options, session);
   const notes = isHypervisor ? await handOver(stateDir, { role: "last", started }, options, session) : [];
   if (options.force === true) await recordForced(`leave ${fleet}`, options, options, session);
-  await (await connect(options, session)).leave(operatorName(options.operator, session));
+  await (await connect(options, session)).leave(operatorName(options.operator, session), true);
   session.note(`${self} is the last host of ${fleet}: its agent will stop, and its guests keep running.`);
   const poll = async () =>
     fleetPresence(stateDir) === "absent"
