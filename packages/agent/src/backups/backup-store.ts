@@ -106,6 +106,10 @@ export class BackupStore {
     return promise && { promise, identity: knownGuest(this.#deps, promise) };
   }
 
+  recordOf(name: GuestId) {
+    return this.#deps.startCheck.recordOf(name);
+  }
+
   /** Whether nothing is recorded under the name, not even an earlier guest. */
   isUnrecorded(name: GuestId): boolean {
     return this.#deps.records.get(name) === undefined;

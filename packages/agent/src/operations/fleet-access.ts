@@ -9,7 +9,10 @@ import type { OperationRequest, Plan } from "./check-request.ts";
 import type { DetailsItem } from "./fleet-details.ts";
 import type { PolicySigning } from "./policy-signing.ts";
 
-export type BackupAccess = Pick<BackupStore, "directory" | "guest" | "isUnrecorded" | "nameOf" | "isOwnKey" | "lend">;
+export type BackupAccess = Pick<
+  BackupStore,
+  "directory" | "guest" | "recordOf" | "isUnrecorded" | "nameOf" | "isOwnKey" | "lend"
+>;
 
 /** What guest commands need of an agent. The API of release 0.3.0 offers all but `inspect`, so the CLI can run them there. */
 export interface FleetAccess {

@@ -72,11 +72,11 @@ export function requireConfirmed(plan: ShownPlan, confirmation: string): void {
  * Describes the guest that has this name, even a deleted one whose disks remain. A successor may get its UUID and its
  * paths, but then follows one more deletion. A start, or a move on shared storage, changes nothing here.
  */
-export async function guestSubject(
+export function guestSubject(
   name: string,
-  fleet: FleetAccess,
-): Promise<Pick<PlanSubject, "guest" | "disks"> & Pick<ShownPlan, "files">> {
-  const [record, promised] = [(await fleet.snapshot()).recordOf?.(name), fleet.backups?.guest(name)];
+  { backups }: FleetAccess,
+): Pick<PlanSubject, "guest" | "disks"> & Pick<ShownPlan, "files"> {
+  const [record, promised] = [backups?.recordOf(name), backups?.guest(name)];
   if ((record ?? promised) === undefined) return { guest: null, disks: [], files: [] };
   const disks = [
     ...(record?.disks ?? []),

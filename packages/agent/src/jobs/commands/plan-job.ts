@@ -84,7 +84,7 @@ export async function planJob(
   const undeclared = steps.find(({ kind }) => !row.steps(command).includes(kind));
   if (undeclared !== undefined) throw new TypeError(`the row of ${command.kind} lacks the step ${undeclared.kind}`);
   const paths = steps.flatMap((step) => step.paths ?? []);
-  const { files, ...guest } = await guestSubject(guests[0], fleet);
+  const { files, ...guest } = guestSubject(guests[0], fleet);
   const subject = { ...guest, backup, snapshot };
   const shown = { id, subject, files, work: [commandText, ...steps.map(({ kind }) => kind), ...paths] };
   if (confirmation !== undefined) requireConfirmed(shown, confirmation);
