@@ -19,6 +19,8 @@ export interface ImageLayout {
   readonly virtualBytes: number;
   /** The backing file that a qcow2 header names. */
   readonly backing?: { readonly path: string; readonly format: string | undefined };
+  /** The external file that has the data of a qcow2 image. QEMU keeps it as long as the disk. */
+  readonly dataFile?: string;
   /**
    * Set if a qcow2 table refers to something beyond the end of the file. `mayBeUnsynced` says that QEMU can leave such
    * a table without losing a write that it has acknowledged.

@@ -67,6 +67,7 @@ export {
 } from "./inspect.ts";
 export { listedGroups } from "./lvm/volume-listing.ts";
 export { isMergedInto } from "./merge-check.ts";
+export { missingMountAbove } from "./missing-mount.ts";
 export { MountProbes } from "./mount-probes.ts";
 export { type Mount, parseMounts } from "./mounts.ts";
 export { isOnReplica, openFiles, type WritableFile, writableFiles } from "./open-files.ts";

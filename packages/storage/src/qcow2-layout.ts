@@ -7,6 +7,7 @@
  * bit is then set, and the rest of a cluster that the file has begun. A refcount past the end proves nothing, because
  * QEMU writes it before the data. It only says that the L2 tables are worth reading, which are 256 MiB for 2 TiB.
  */
+import { resolve } from "node:path";
 import type { ImageLayout } from "@berth/records/image-sizes";
 
 export interface ByteRange {
@@ -28,6 +29,7 @@ interface Header {
   readonly refcountBits: number;
   readonly isDirty: boolean;
   readonly hasDataFile: boolean;
+  readonly dataFile: string | undefined;
   readonly hasSubclusters: boolean;
   readonly l1Table: ByteRange;
   readonly refcountTable: ByteRange;
@@ -49,7 +51,7 @@ const tableBytesMax = 32 * 2 ** 20;
 /** One batch of tables, which is all that a quick check reads of each kind. 64 L2 tables usually map 32 GiB. */
 const batchMax = { tables: 64, bytes: 4 * 2 ** 20 };
 const abandonedClustersMin = 8;
-const extensionTypes = { backingFormat: 0xe2792aca, bitmaps: 0x23852875 };
+const extensionTypes = { backingFormat: 0xe2792aca, bitmaps: 0x23852875, dataFile: 0x44415441 };
 
 /** Ends the scan as soon as the file turns out to be too short. */
 class Shortfall extends Error {
@@ -73,8 +75,10 @@ export async function qcow2Layout(file: RangeReader, isThorough: boolean): Promi
     return { is: "read", virtualBytes: 0, shortfall: { neededBytes: sectorBytes, mayBeUnsynced: false } };
   const header = parseHeader(start);
   if (header === undefined) return undefined;
-  const { virtualBytes, backing } = header;
-  const layout = { is: "read", virtualBytes, ...(backing && { backing }) } as const;
+  const { virtualBytes, backing, dataFile } = header;
+  // QEMU resolves a relative name of a data file against its working directory, which libvirt sets to the root.
+  const data = dataFile === undefined || /^[\w+]+:/.test(dataFile) ? undefined : resolve("/", dataFile);
+  const layout = { is: "read", virtualBytes, ...(backing && { backing }), ...(data && { dataFile: data }) } as const;
   try {
     return { ...layout, ...(await new Scan(file, header, isThorough).run()) };
   } catch (error) {
@@ -290,6 +294,7 @@ function parseHeader(start: Buffer): Header | undefined {
     refcountBits: 2 ** refcountOrder,
     isDirty: (incompatible & 1) !== 0,
     hasDataFile: (incompatible & 4) !== 0,
+    dataFile: extensions.get(extensionTypes.dataFile)?.toString(),
     hasSubclusters: (incompatible & 16) !== 0,
     l1Table,
     refcountTable,

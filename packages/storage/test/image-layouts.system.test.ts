@@ -71,7 +71,10 @@ const kinds = {
   "data of a snapshot alone": `${written("")}; qemu-img snapshot -c a $f; qemu-img snapshot -c b $f; qemu-img snapshot -c c $f
     qemu-io -c 'write 1M 1M' $f; qemu-img snapshot -d b $f; qemu-img snapshot -c d $f; qemu-img snapshot -a a $f`,
   bitmaps: `${written("")}; qemu-img bitmap --add $f backup; qemu-io -c 'write 1M 4k' $f`,
-  encrypted: `qemu-img convert ${secret} -O qcow2 -o encrypt.format=luks,encrypt.key-secret=key,encrypt.iter-time=10 data.raw $f`,
+  // qemu-img fails whenever the kernel has accounted no CPU time to its benchmark of the key derivation.
+  encrypted: `for attempt in $(seq 30); do
+    qemu-img convert ${secret} -O qcow2 -o encrypt.format=luks,encrypt.key-secret=key,encrypt.iter-time=10 data.raw $f && break
+  done`,
 };
 
 test.each(Object.entries(kinds))(
@@ -186,10 +189,10 @@ test("names the backing file with its format, unless QEMU reaches it over the ne
   expect(await read("far")).toEqual(whole);
 });
 
-test("leaves a file of another format, and the data in an external file, to QEMU", async () => {
+test("leaves a file of another format to QEMU, and names an external data file", async () => {
   expect(await read("data.raw")).toEqual({ is: "unreadable" });
-  sh(`f=external; ${converted("-o data_file=external.data")}; qemu-img bitmap --add external backup`);
-  expect(await read("external")).toEqual(whole);
+  sh(`f=external; ${converted("-o data_file=$PWD/external.data")}; qemu-img bitmap --add external backup`);
+  expect(await read("external")).toEqual({ ...whole, dataFile: at("external.data") });
 });
 
 test("says why a file cannot be read", async () => {

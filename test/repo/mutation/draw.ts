@@ -16,7 +16,7 @@ export const defaultTargets = [
 export const ruleTargets = [
   "packages/records/src/replicas/volume-upkeep.ts",
   "packages/records/src/jobs/storage/{replica-repair,volume-removal}.ts",
-  "packages/records/src/start/{copy-check,outdated-copy}.ts",
+  "packages/records/src/start/{copy-check,outdated-copy,outlived-disks}.ts",
   "packages/records/src/backups/{retention,restore-rules}.ts",
 ];
 

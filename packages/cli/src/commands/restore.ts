@@ -71,7 +71,7 @@ async function restore(text: string | undefined, options: Options, session: Sess
   );
   if (options.dryRun) return;
   session.note(`${as ?? guest} is restored.`);
-  if (steps.includes("start")) await awaitStart(guest, await connect(options, session), session);
+  if (steps.includes("start")) await awaitStart(guest, options.timeout, await connect(options, session), session);
   await printOutcomes(
     [{ act: "restore", target: `guest/${as ?? guest}`, outcome: "done", details: { host } }],
     options,

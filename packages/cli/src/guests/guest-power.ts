@@ -5,6 +5,7 @@ import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions } from "../core/agent-session.ts";
 import { addOperatorOption } from "../core/operation.ts";
 import { addDryRunOption } from "../core/options.ts";
+import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions } from "../output/outcomes.ts";
 import { type Progress, type Wait, waitUntil } from "../waiting/wait.ts";
@@ -61,12 +62,11 @@ export function whyKeptDown(copies: readonly GuestItem[]): string | undefined {
 }
 
 /** Waits for a guest whose stop a job has lifted, unless an operator or policy keeps it off. */
-export async function awaitStart(guest: string, client: AgentClient, session: Session): Promise<void> {
+export async function awaitStart(guest: string, timeout: string, client: AgentClient, session: Session): Promise<void> {
   const isStopped = ({ stopped }: GuestItem) => stopped !== undefined && !stopped.by.startsWith(jobOperatorPrefix);
   const isDone = (copies: readonly GuestItem[]) =>
     copies.some(isUp) || copies.some(isStopped) || whyKeptDown(copies) !== undefined;
-  const up = (await awaitGuest({ guest, isDone, timeoutSeconds: 3_600, what: "the start" }, client, session)).find(
-    isUp,
-  );
+  const timeoutSeconds = parsePeriod("--timeout", timeout);
+  const up = (await awaitGuest({ guest, isDone, timeoutSeconds, what: "the start" }, client, session)).find(isUp);
   session.note(up === undefined ? "It stays off; `berth explain` shows why." : `It is ${up.state} on ${up.host}.`);
 }

@@ -13,6 +13,7 @@ import { inheritedDisk } from "../former-disks.ts";
 import type { PolicyPorts } from "../ports.ts";
 import { extended, type OffState } from "../record-extension.ts";
 import { Refusal } from "../refusal.ts";
+import { outlivedDisks } from "../start/outlived-disks.ts";
 import type { StoredRecord } from "../state-record.ts";
 import { attempt, run, sleep, type Task, type TaskQueues } from "../task.ts";
 import { uuidIn } from "../written-disks.ts";
@@ -318,9 +319,10 @@ export class HomeRecorder {
     const kept = [...change.detached, ...(extension?.unopened ?? [])];
     const isGone = gone.length > 0 && disks.every((disk) => gone.includes(disk) || kept.includes(disk.source.place));
     if (!endsWith("state record", isGone ? "disk deletion" : "deletion")) return extended(held, change);
+    const retired = yield* outlivedDisks(this.#ports, held);
     return extended<Content>(
       { guest, uuid, xml, disks: [], firmware: [] },
-      { off: "deleted", formerUuids: extension?.formerUuids, deletedEpoch: held.epoch },
+      { off: "deleted", formerUuids: extension?.formerUuids, deletedEpoch: held.epoch, retired },
     );
   }
 

@@ -83,5 +83,10 @@ function* examine(
   if (shortfall !== undefined && (isForeign || !(shortfall.mayBeUnsynced || size?.isShort)))
     return incomplete(`it has ${stamp.bytes} bytes, and its qcow2 tables need at least ${shortfall.neededBytes}`);
   if (isUnfinished && isForeign) return incomplete("the tool that last wrote it has not reached its end");
+  if (layout.is === "read" && layout.dataFile !== undefined) {
+    const [data] = yield* ports.inspectDisks([sourceAt(layout.dataFile)]);
+    if (data?.stamp !== undefined && data.stamp.bytes < layout.virtualBytes)
+      return incomplete(`its data file ${layout.dataFile} has ${data.stamp.bytes} of ${layout.virtualBytes} bytes`);
+  }
   return { backing };
 }

@@ -22,6 +22,7 @@ import { type DiskMoves, diskMoves } from "./disk-moves.ts";
 import { type LeftoverPorts, type Leftovers, leftoversOf } from "./leftovers.ts";
 import { type MetadataPorts, metadataObstacle } from "./metadata-check.ts";
 import { outdatedCopy } from "./outdated-copy.ts";
+import { outlivedDiskObstacle } from "./outlived-disks.ts";
 import { type ReceivedDisks, withFlatCopies, withReceivedDisks } from "./received-disks.ts";
 import { awaitHome, awaitRecords, type WaitPorts } from "./record-waits.ts";
 
@@ -379,8 +380,9 @@ export class StartCheck {
     return obstacle?.isUnknown === false ? obstacle.why : undefined;
   }
 
-  #copyObstacle(guest: GuestId, xml: string, tops?: readonly FoundDisk[]): Task<CopyObstacle | undefined> {
-    return copyObstacle(this.#ports, this.recordToStart(guest), xml, tops);
+  *#copyObstacle(guest: GuestId, xml: string, tops?: readonly FoundDisk[]): Task<CopyObstacle | undefined> {
+    const outlived = yield* outlivedDiskObstacle(this.#ports, this.#ports.records.get(guest), xml);
+    return outlived ?? (yield* copyObstacle(this.#ports, this.recordToStart(guest), xml, tops));
   }
 
   /** The definition of a refused start, for as long as the next start would use it too. */

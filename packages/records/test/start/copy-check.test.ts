@@ -243,3 +243,13 @@ describe("readiness", () => {
     },
   );
 });
+
+test.each([
+  ["is shorter than the disk", file(99), true],
+  ["is as long as the disk", file(100), false],
+  ["is a device", present("b"), false],
+])("a qcow2 image is incomplete or not if its external data file %s", (_, data, isIncomplete) => {
+  const { world, obstacle } = host("qcow2", stopped, file(40), layout({ dataFile: "/vm/data" }));
+  world.files.set("/vm/data", data);
+  expect(obstacle()).toEqual(isIncomplete ? expect.stringContaining("/vm/data has 99 of 100 bytes") : undefined);
+});

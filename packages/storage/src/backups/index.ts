@@ -1,5 +1,4 @@
 export { BackupDirectory, type FolderProof } from "./backup-directory.ts";
 export { BackupImages } from "./backup-images.ts";
 export { serveImage } from "./image-server.ts";
-export { missingMountAbove } from "./missing-mount.ts";
 export { rehearseBackup, requireScratch } from "./rehearsal.ts";

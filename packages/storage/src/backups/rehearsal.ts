@@ -2,12 +2,12 @@
 import { randomUUID } from "node:crypto";
 import { AgentError } from "@berth/runtime/agent-error";
 import { classifyDisk, diskHost } from "../classify.ts";
+import { missingMountAbove } from "../missing-mount.ts";
 import { runTool } from "../run-tool.ts";
 import type { StorageUser } from "../storage-user.ts";
 import type { BackupDirectory } from "./backup-directory.ts";
 import { BackupImages } from "./backup-images.ts";
 import { serveImage } from "./image-server.ts";
-import { missingMountAbove } from "./missing-mount.ts";
 
 const rehearsalMs = 120_000;
 

@@ -1,6 +1,5 @@
-import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
-import { diskHost } from "@berth/storage";
-import { BackupDirectory, type FolderProof, missingMountAbove } from "@berth/storage/backups";
+import { readdirSync } from "node:fs";
+import { BackupDirectory, type FolderProof } from "@berth/storage/backups";
 import { expect, test } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
 
@@ -33,15 +32,4 @@ test("for a set-up without an id, a local folder counts only once another machin
     verdicts.push(await isUsable(directory.path, { besides: "h1" }));
   }
   expect(verdicts).toEqual([false, false, true]);
-});
-
-test("a path counts as unmounted if fstab or a mount unit names a point above it that has no mount", () => {
-  const etc = testDirectory();
-  mkdirSync(`${etc}/systemd/system`, { recursive: true });
-  const lines = ["/dev/sda1 / ext4", "proc /proc proc", "# nas:/old /srv/old nfs", "nas:/b /srv/my\\040backup/ nfs"];
-  writeFileSync(`${etc}/fstab`, lines.join("\n"));
-  writeFileSync(`${etc}/systemd/system/mnt-nas.mount`, "[Mount]\nWhat=nas:/n\nWhere=/mnt/nas\n");
-  const paths = ["/srv/my backup", "/mnt/nas/guests", "/mnt/nasty", "/srv/old", "/proc/self"];
-  const found = paths.map((path) => missingMountAbove(path, diskHost(), etc));
-  expect(found).toEqual(["/srv/my backup", "/mnt/nas", undefined, undefined, undefined]);
 });

@@ -1,6 +1,7 @@
 import type { GuestId, HostId } from "@berth/claims";
 import { guestWord } from "@berth/model";
 import { type Deletion, deleteFiles, hasRunAgain } from "@berth/records/jobs/storage/file-deletion";
+import { diskHost, readImage } from "@berth/storage";
 import { z } from "zod";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
 import { deletableFiles } from "./deletable-files.ts";
@@ -35,6 +36,13 @@ export async function deleteDisks(
   const files = await describeFiles(deps, paths);
   for (const place of confirmed === undefined ? await formerImages(deps, guest) : [])
     if (!paths.includes(place) && !kept.has(place)) kept.set(place, `${guest} no longer uses it`);
+  for (const { path, seen } of confirmed === undefined ? files : []) {
+    const isQcow2 = deps.startCheck.recordOf(guest)?.extension?.sizes?.[path]?.format === "qcow2";
+    const layout =
+      seen && isQcow2 ? await readImage({ path, stamp: seen, format: "qcow2" }, false, diskHost()) : undefined;
+    if (layout?.is === "read" && layout.dataFile !== undefined)
+      kept.set(layout.dataFile, `only the header of ${path} names it as its data file`);
+  }
   const keptText = (path: string) => `${path} is kept, because ${kept.get(path)}`;
   return {
     sentences: [

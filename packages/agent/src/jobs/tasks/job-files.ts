@@ -3,7 +3,14 @@ import { dirname } from "node:path";
 import type { GuestId } from "@berth/claims";
 import { type CreationPorts, createFiles, draftPath } from "@berth/records/jobs/storage/file-creation";
 import { describeFile, type FilePorts, type JobFile } from "@berth/records/jobs/storage/job-files";
-import { diskHost, endToolsOn, filesOfBackups, type InspectedDisk, imageFiles } from "@berth/storage";
+import {
+  diskHost,
+  endToolsOn,
+  filesOfBackups,
+  type InspectedDisk,
+  imageFiles,
+  missingMountAbove,
+} from "@berth/storage";
 import { withMark } from "@berth/storage/volumes";
 import { z } from "zod";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
@@ -62,9 +69,13 @@ export function hasLocalFile(files: readonly JobFile[]): boolean {
 }
 
 export async function requireWritable(paths: readonly string[]): Promise<void> {
-  for (const directory of new Set(paths.map(dirname)))
+  for (const directory of new Set(paths.map(dirname))) {
+    const point = missingMountAbove(directory, diskHost());
+    if (point !== undefined)
+      throw refusal(`nothing is mounted at ${point}, which this host's fstab or a mount unit names; mount it`);
     if (await imageFiles.isReadOnly(directory))
       throw refusal(`the agent may not write to ${directory}; mount it writable, and on NFS use no_root_squash`);
+  }
 }
 
 export function creationPorts(subject: Omit<InterruptedTask, "intent">, isBackup: boolean): CreationPorts {

@@ -12,6 +12,7 @@ import { createDisk, newDisk, useDisk } from "./disk-tasks.ts";
 import { growDisk } from "./grow-disk.ts";
 import { nativeImagesOf, planNativeSnapshot } from "./native-snapshots.ts";
 import { repairReplicas, verifyReplicas } from "./replica-tasks.ts";
+import { requireRestartable } from "./restart-check.ts";
 import { restore } from "./restore-task.ts";
 import { createSnapshot, deleteSnapshot, requireWholeImages, revertSnapshot } from "./snapshot-tasks.ts";
 import {
@@ -85,6 +86,7 @@ export async function withPlannedTask<Result>(
     const planned = await (native
       ? planNativeSnapshot(subject, native, task)
       : snapshotPlanners[task.kind](subject, task as never));
+    if (planned.needsStop) await requireRestartable(deps, guest, await images.definition({ inactive: true }));
     const warnings = (task.kind === "create-snapshot" ? later : []).map(
       (target) => `warning: The snapshot does not include ${target}, which ${guest} gets at its next start.`,
     );

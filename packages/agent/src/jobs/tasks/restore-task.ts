@@ -26,6 +26,7 @@ import { isSharedPath } from "../../policy/shared-path.ts";
 import { findLoss, lostUnsavedDisks } from "./disk-survival.ts";
 import { requireSpace, withinReserve } from "./free-space.ts";
 import { planCreation } from "./job-files.ts";
+import { describeOldDisks, requireRestartable } from "./restart-check.ts";
 import { restoredDefinition } from "./restored-definition.ts";
 import { firmwareUsers, requireFittingFirmware, requireNoOriginal, requireOwnFirmware } from "./restored-firmware.ts";
 import {
@@ -77,7 +78,6 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
     guest,
     mode,
     id,
-    ifLost,
     backup,
     images,
     present,
@@ -85,9 +85,13 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
   });
   if (restores !== "nothing") {
     await requireOwnFirmware(subject, definition, mode);
+    if (mode === "replace") await requireRestartable(deps, guest, definition);
     if (mode === "foreign") await requireNoOriginal(subject, definition);
     if (present !== undefined && !keepsFirmware) await requireFittingFirmware(guest, saved, present);
   }
+  const describeOld = async () =>
+    ifLost || present === undefined ? [] : describeOldDisks(deps, guest, present, images);
+  const oldDisks = await describeOld();
   const created = [...(creation.paths ?? []), ...(creation.places ?? [])];
   const isEncrypted = destinations.some(({ element }) => element !== undefined && hasEncryptedImage(element));
   return {
@@ -95,6 +99,7 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
     sentences: [
       ...creation.sentences,
       ...sentences,
+      ...oldDisks,
       ...(isEncrypted ? ["warning: The restored disks are not encrypted."] : []),
       ...(restores === "everything" ? backup.leftOut : [`The disks of ${guest} have survived, and stay as they are.`]),
       ...(keepsFirmware && saved.firmware.length > 0 ? [`${guest} keeps its recorded firmware state.`] : []),
@@ -107,6 +112,9 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
       await verifyChain(opened, control);
       await creation.run(control);
       if (!keepsFirmware) await deps.backups.spreadFirmware(subject.jobId, task.source, reachableHosts(deps));
+      // The copy takes long, and the next step shuts the guest down.
+      if (mode === "replace") await requireRestartable(deps, guest, definition);
+      await describeOld();
       if (ifLost && (await lossNow(created)) !== "everything")
         throw refusal(`the disks of ${guest} have reappeared, so they stay`);
     },

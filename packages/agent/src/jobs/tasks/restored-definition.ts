@@ -26,7 +26,7 @@ import type { Backup } from "@berth/records/backups/catalog";
 import { firmwareNames } from "@berth/records/start/firmware";
 import { refusal, type TaskOf } from "./task-context.ts";
 
-export interface Restoration extends Pick<TaskOf<"restore">, "mode" | "id" | "ifLost"> {
+export interface Restoration extends Pick<TaskOf<"restore">, "mode" | "id"> {
   readonly guest: string;
   readonly backup: Backup;
   /** The definition in the backup, and the guest's present one if it is replaced. */
@@ -63,8 +63,6 @@ export function restoredDefinition(restoration: Restoration) {
     ),
     ...(mode === "copy" ? writtenShares(base) : []).map(({ source }) => `${guest} does not get ${source.place}.`),
   ];
-  for (const [target, disk] of present === undefined || restoration.ifLost ? [] : disksByTarget(present))
-    if (images.has(target)) sentences.push(`The old disk ${describeSource(disk)} is kept until you delete it.`);
   if (mode === "copy") return { definition: asCopy(restored, restoration), sentences, left: [] };
   // The original of another fleet's guest may have its firmware state on storage that both fleets mount.
   const moved = mode === "foreign" ? firmwareLocations(restored) : taken.map(([location]) => location);

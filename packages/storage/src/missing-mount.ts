@@ -1,9 +1,9 @@
 import { readdirSync } from "node:fs";
 import { resolve } from "node:path";
 import { readOrUndefined } from "@berth/runtime/state/read-text";
-import { type DiskHost, locatePath } from "../classify.ts";
-import { attempt } from "../kernel-files.ts";
-import { unescapeOctal } from "../mounts.ts";
+import { type DiskHost, locatePath } from "./classify.ts";
+import { attempt } from "./kernel-files.ts";
+import { unescapeOctal } from "./mounts.ts";
 
 /** Returns the mount point above `path` that this host's configuration names, and that has nothing mounted. */
 export function missingMountAbove(path: string, host: DiskHost, etc = "/etc"): string | undefined {

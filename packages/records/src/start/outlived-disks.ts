@@ -1,0 +1,46 @@
+/**
+ * `delete --disks` keeps the disks that a restore or a move has left, and an earlier policy still names them. The record
+ * of the deletion notes when each was last written, because a new guest's file may take the path of one.
+ */
+import { type FoundDisk, sourceAt } from "../disks.ts";
+import { leftPlaces } from "../former-disks.ts";
+import type { DiskPorts } from "../ports.ts";
+import type { RecordExtension } from "../record-extension.ts";
+import type { StateRecord } from "../state-record.ts";
+import type { Task } from "../task.ts";
+import { disksOf } from "../written-disks.ts";
+import type { CopyObstacle } from "./copy-check.ts";
+
+type Ports = Pick<DiskPorts, "inspectDisks">;
+
+/** The time of a volume, or of a file that was not found. */
+const unknownMs = 0;
+
+/** Returns the former disks of a guest that is being deleted. */
+export function* outlivedDisks(ports: Ports, record: StateRecord): Task<RecordExtension["retired"]> {
+  const disks = [];
+  for (const path of leftPlaces(record)) {
+    const [here] = path.startsWith("/") ? yield* ports.inspectDisks([sourceAt(path)]) : [];
+    disks.push({ path, modifiedMs: here?.stamp?.modifiedMs ?? unknownMs });
+  }
+  return disks;
+}
+
+/** Objects if the first start after a deletion would write to one of those disks. */
+export function* outlivedDiskObstacle(
+  ports: Ports,
+  record: StateRecord | undefined,
+  xml: string,
+): Task<CopyObstacle | undefined> {
+  if (record?.extension?.retired === undefined || record.disks.length > 0) return undefined;
+  for (const { source } of disksOf(xml)) {
+    const left = record.extension.retired.find(({ path }) => path === source.place);
+    if (left === undefined) continue;
+    const [here] = (yield* ports.inspectDisks([source])) as [FoundDisk];
+    const isAnotherFile = here.stamp !== undefined && here.stamp.modifiedMs !== left.modifiedMs;
+    if (here.status.is === "missing" || isAnotherFile) continue;
+    const why = `its disk ${source.place} is outdated: a restore or a move has left it, and the disk that took its place was deleted; restore a backup`;
+    return { why, source: source.place, isUnknown: false };
+  }
+  return undefined;
+}

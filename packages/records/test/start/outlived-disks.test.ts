@@ -1,0 +1,36 @@
+import { expect, test } from "vitest";
+import type { FoundDisk } from "../../src/disks.ts";
+import { outlivedDisks } from "../../src/start/outlived-disks.ts";
+import { immediately } from "../../src/task.ts";
+import { definition, missing, onDisk, present, startingHost } from "./starting-host.ts";
+
+const file = (modifiedMs: number): FoundDisk => ({ ...present("a"), stamp: { bytes: 1, modifiedMs } });
+const retired = [{ path: "/vm/db", modifiedMs: 5 }];
+const deleted = onDisk({ disks: [], extension: { off: "deleted", retired } });
+
+test("the record of a deletion notes when each former disk was last written", () => {
+  const disks = ["/vm/db", "/vm/gone", "rbd://mon/vms/db"].map((source) => `<berth-left:disk source="${source}"/>`);
+  const xml = `<domain><metadata><berth-left:disks>${disks.join("")}</berth-left:disks></metadata></domain>`;
+  const inspectDisks = (sources: readonly { place: string }[]) =>
+    immediately(() => sources.map(({ place }) => (place === "/vm/gone" ? missing : file(5))));
+  expect(startingHost().finish(outlivedDisks({ inspectDisks }, onDisk({ xml })))).toEqual([
+    { path: "/vm/db", modifiedMs: 5 },
+    { path: "/vm/gone", modifiedMs: 0 },
+    { path: "vms/db", modifiedMs: 0 },
+  ]);
+});
+
+test.each([
+  ["the file that was kept", deleted, file(5), true],
+  ["a volume that was kept", deleted, present("a"), true],
+  ["a new file at its path", deleted, file(6), false],
+  ["a file that is still to be created", deleted, missing, false],
+  ["a disk that the guest has run on since", onDisk({ extension: { retired } }), file(5), false],
+  ["a disk that nothing has left", onDisk({ disks: [], extension: { off: "deleted" } }), file(5), false],
+])("a start after a deletion is refused or not on %s", (_, record, here, isRefused) => {
+  const { world, check, finish } = startingHost(record);
+  world.files.set("/vm/other", file(5)).set("/vm/db", here);
+  const { obstacle } = finish(check.checkChain("db1", definition("/vm/other", "/vm/db")));
+  expect(obstacle).toEqual(isRefused ? expect.stringContaining("its disk /vm/db is outdated") : undefined);
+  if (isRefused) expect(finish(check.incompleteCopy("db1", definition("/vm/db")))).toBe(obstacle);
+});
