@@ -92,7 +92,9 @@ export interface RecordExtension {
   readonly formerNames?: readonly string[];
   /** The record is a copy of the one with this name, and the guest has not run under its new name yet. */
   readonly renamedFrom?: string;
-  /** The last epoch of an earlier guest with this name and UUID, which was deleted with its disks. */
+  /** When each file of a removed guest had last been written at its removal, by its path. */
+  readonly keptMs?: Readonly<Record<string, number>>;
+  /** The last epoch of an earlier guest with this name and UUID, whose disks were deleted or overwritten. */
   readonly deletedEpoch?: number;
 }
 

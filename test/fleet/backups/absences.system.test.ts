@@ -16,6 +16,7 @@ beforeAll(async () => {
 afterAll(() => backups?.site[Symbol.asyncDispose]());
 
 const pidOf = (guest: string) => backups.onHostOf(guest, `cat /run/libvirt/qemu/${guest}.pid`);
+const newestPolicy = async () => (await backups.site.agent().rollout()).rollout?.newest?.number;
 const onOwner = (script: string) => backups.site.owner.libvirtd.run("sh", "-ec", script);
 
 async function adoptAndBackUp(guest: string, image: string, more = ""): Promise<void> {
@@ -33,7 +34,9 @@ test("`restore --all` does not take a disk on an unmounted local file system for
   await onOwner("umount -l /run/data");
   expect(await backups.refusal("restore --all")).toContain("its storage is not mounted");
   expect((await onOwner("ls /run/data")).stdout).toBe("");
-  await backups.berth("delete local --yes");
+  expect(await backups.berth("delete local --disks --yes")).toContain(
+    "local.qcow2 is kept, because its storage is not",
+  );
 });
 
 test("a restore does not shut down a guest that has the last copy of a removed disk", async () => {
@@ -60,10 +63,37 @@ test("a restore does not shut down a guest whose medium is gone", async () => {
 });
 
 test("after a restored guest is deleted with its disks, no rollback starts it on the disk that was kept", async () => {
-  const number = (await backups.site.agent().rollout()).rollout?.newest?.number;
+  const number = await newestPolicy();
   await backups.berth("restore app --yes");
   await backups.berth("delete app --disks --yes");
   await backups.berth(`policy rollback --to ${number} --yes`);
-  await expect.poll(() => backups.berth("explain app").catch(String), soon).toContain("app.qcow2 is outdated");
+  // The first host gives the guest up, and records its definition before the second one tries.
+  for (const host of backups.site.fleet.hosts.filter((each) => each !== backups.site.signer))
+    await expect
+      .poll(async () => (await backups.site.client(host).run("events --since 10m")).output, soon)
+      .toContain("app.qcow2 is outdated");
   expect((await backups.site.locate("app")).state).not.toBe("running");
+});
+
+test("a successor whose disk is created in the kept file of a deleted guest does not get its backups", async () => {
+  await adoptAndBackUp("shop", `${nasPath}/shop.qcow2`);
+  const number = await newestPolicy();
+  await backups.berth("delete shop --yes");
+  await backups.site.sh("qemu-img create -f qcow2 shop.qcow2 8M");
+  await backups.berth(`policy rollback --to ${number} --yes`);
+  await backups.runs("shop");
+  expect(await backups.refusal("restore shop --yes")).toContain("another guest that has had the name shop");
+});
+
+test("a restore is taken back if the guest gets another disk during the copy", async () => {
+  await adoptAndBackUp("wiki", `${nasPath}/wiki.qcow2`);
+  await backups.site.sh("cp base/qcow2 extra.qcow2");
+  const hanging = backups.hangCopies(nasPath);
+  const refusal = backups.refusal("restore wiki --yes");
+  await expect.poll(() => backups.site.sh("ls -a"), soon).toContain("berth-wiki-vda");
+  await onOwner(`virsh attach-disk wiki ${nasPath}/extra.qcow2 vdb --subdriver qcow2 --config`);
+  hanging[Symbol.dispose]();
+  expect(await refusal).toContain(`wiki has got the disk ${nasPath}/extra.qcow2`);
+  await backups.runs("wiki");
+  expect(await backups.images("wiki")).toContain(`${nasPath}/wiki.qcow2`);
 });

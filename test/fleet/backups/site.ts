@@ -124,10 +124,10 @@ export class BackupSite {
     return expect.poll(async () => (await this.site.locate(guest)).state, soon).toBe("running");
   }
 
-  /** Copies to the backup directory hang until the result is disposed of. */
-  hangCopies(): Disposable {
+  /** Copies to this directory hang until the result is disposed of. */
+  hangCopies(target = directory): Disposable {
     const [bin, flag] = [`${this.site.fleet.folder}/bin`, `${this.site.fleet.folder}/hangs`];
-    const wait = `case "$*" in convert*${directory}* | rebase*) while [ -e ${flag} ]; do sleep 0.1; done;; esac`;
+    const wait = `case "$*" in convert*${target}* | rebase*) while [ -e ${flag} ]; do sleep 0.1; done;; esac`;
     mkdirSync(bin, { recursive: true });
     writeFileSync(flag, "");
     writeFileSync(`${bin}/qemu-img`, `#!/bin/sh\n${wait}\nexec /usr/bin/qemu-img "$@"\n`, { mode: 0o755 });

@@ -35,7 +35,7 @@ export function* describeImages(
   ports: Pick<DiskPorts, "inspectDisks" | "imageDigest">,
   subject: Subject,
 ): Task<DescribedImages> {
-  const { disks, held, jobs } = subject;
+  const { disks, held, jobs, occasion } = subject;
   const isCommitting = jobs?.isCommitting === true;
   const backupFiles = [...new Set([...(held?.extension?.backupFiles ?? []), ...(jobs?.backupFiles ?? [])])].slice(
     -rememberedMax,
@@ -73,7 +73,8 @@ export function* describeImages(
     return mount === undefined ? [] : [[path, mount]];
   });
   const retired = [
-    ...(held?.extension?.retired ?? []).filter(({ path }) => !used.has(path)),
+    // Only a run shows that an image is in use again. A refused start leaves a definition that names it too.
+    ...(held?.extension?.retired ?? []).filter(({ path }) => occasion === "at home" || !used.has(path)),
     ...left.flatMap((path) => {
       const modifiedMs = found.get(path)?.stamp?.modifiedMs;
       return modifiedMs === undefined ? [] : [{ path, modifiedMs }];

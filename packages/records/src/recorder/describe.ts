@@ -98,7 +98,7 @@ export function* describe(
   const formerUuids = [...(last?.extension?.formerUuids ?? []), last?.uuid ?? uuid].filter((each) => each !== uuid);
   const base = extended<Content>(
     { guest, uuid, xml, ...(inForce && { policy: inForce }), disks: [], firmware: [] },
-    { ...held?.extension, formerUuids: formerUuids.slice(-rememberedMax) },
+    { ...held?.extension, keptMs: undefined, formerUuids: formerUuids.slice(-rememberedMax) },
   );
   if (!ports.hasMemory(guest)) return { content: base, changing: [], isIncomplete: false };
 

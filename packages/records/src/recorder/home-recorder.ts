@@ -20,6 +20,7 @@ import { uuidIn } from "../written-disks.ts";
 import { type Content, describe } from "./describe.ts";
 import { isOnSameMount, type RunningJobs } from "./describe-images.ts";
 import type { HistoryKeeper } from "./history-keeper.ts";
+import { keptFiles } from "./kept-files.ts";
 import type { RecordWriter, RecordWriterPorts } from "./record-writer.ts";
 
 export interface HomePorts extends RecordWriterPorts, PolicyPorts {
@@ -262,7 +263,7 @@ export class HomeRecorder {
     if (wasRemoved || content.extension?.off === "deleted") this.#removed.delete(guest);
     if (content !== held && content.extension?.off === "deleted" && endsWith("stop", "disk deletion"))
       ports.endStop(guest);
-    for (const disk of content.disks) {
+    for (const disk of held.extension?.off === "deleted" ? [] : content.disks) {
       if (disk.ids.length === 0 || held.disks.some((earlier) => isSameDisk(earlier, disk))) continue;
       const text = `${guest} was given another image on ${ports.self} while it was off, and will start from it: ${disk.source.place}`;
       ports.log({ level: "info", code: "GUEST_CHANGED_OFF", guest, text });
@@ -318,7 +319,8 @@ export class HomeRecorder {
     // A deletion keeps detached images and those that the guest never ran with. They hold none of its state.
     const kept = [...change.detached, ...(extension?.unopened ?? [])];
     const isGone = gone.length > 0 && disks.every((disk) => gone.includes(disk) || kept.includes(disk.source.place));
-    if (!endsWith("state record", isGone ? "disk deletion" : "deletion")) return extended(held, change);
+    if (!endsWith("state record", isGone ? "disk deletion" : "deletion"))
+      return extended(held, { ...change, ...keptFiles(held, found) });
     const retired = yield* outlivedDisks(this.#ports, held);
     return extended<Content>(
       { guest, uuid, xml, disks: [], firmware: [] },

@@ -10,18 +10,25 @@ import type { StateRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import type { CopyObstacle } from "./copy-check.ts";
+import { hasRunOn } from "./outdated-copy.ts";
 
 type Ports = Pick<DiskPorts, "inspectDisks">;
 
 /** The time of a volume, or of a file that was not found. */
 const unknownMs = 0;
 
-/** Returns the former disks of a guest that is being deleted. */
-export function* outlivedDisks(ports: Ports, record: StateRecord): Task<RecordExtension["retired"]> {
+/** Returns the former disks of a guest that is being deleted, and their backing images, which policy may name instead. */
+export function* outlivedDisks(
+  ports: Ports & Pick<DiskPorts, "backingChain">,
+  record: StateRecord,
+): Task<RecordExtension["retired"]> {
   const disks = [];
-  for (const path of leftPlaces(record)) {
-    const [here] = path.startsWith("/") ? yield* ports.inspectDisks([sourceAt(path)]) : [];
-    disks.push({ path, modifiedMs: here?.stamp?.modifiedMs ?? unknownMs });
+  for (const place of leftPlaces(record)) {
+    const isPath = place.startsWith("/");
+    for (const path of [place, ...((isPath && (yield* ports.backingChain(place))) || [])]) {
+      const [here] = isPath ? yield* ports.inspectDisks([sourceAt(path)]) : [];
+      disks.push({ path, modifiedMs: here?.stamp?.modifiedMs ?? unknownMs });
+    }
   }
   return disks;
 }
@@ -32,7 +39,8 @@ export function* outlivedDiskObstacle(
   record: StateRecord | undefined,
   xml: string,
 ): Task<CopyObstacle | undefined> {
-  if (record?.extension?.retired === undefined || record.disks.length > 0) return undefined;
+  if (record?.extension?.retired === undefined || record.extension.deletedEpoch === undefined) return undefined;
+  if (record.disks.some(({ source }) => hasRunOn(record, source.place))) return undefined;
   for (const { source } of disksOf(xml)) {
     const left = record.extension.retired.find(({ path }) => path === source.place);
     if (left === undefined) continue;

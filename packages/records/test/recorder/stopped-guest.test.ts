@@ -339,3 +339,16 @@ test("an image that a stopped guest is given counts as unopened until the guest 
   poll("running");
   expect(extension()?.unopened).toBeUndefined();
 });
+
+test.each([
+  ["is written after the removal", 6, 4],
+  ["stays as it is", 5, undefined],
+])("a removed guest's backups end or not if its file %s", (_, modifiedMs, deletedEpoch) => {
+  const { world, tick, extension } = stopped();
+  Object.assign(world, { wanted: "removed", inactive: undefined });
+  for (const ms of [5, modifiedMs]) {
+    world.files.set("/vm/db", { ...(world.files.get("/vm/db") ?? file("a")), stamp: { bytes: 1, modifiedMs: ms } });
+    tick();
+  }
+  expect([extension()?.off, extension()?.deletedEpoch]).toEqual(["removed", deletedEpoch]);
+});

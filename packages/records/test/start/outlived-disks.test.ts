@@ -6,15 +6,17 @@ import { definition, missing, onDisk, present, startingHost } from "./starting-h
 
 const file = (modifiedMs: number): FoundDisk => ({ ...present("a"), stamp: { bytes: 1, modifiedMs } });
 const retired = [{ path: "/vm/db", modifiedMs: 5 }];
-const deleted = onDisk({ disks: [], extension: { off: "deleted", retired } });
+const deleted = onDisk({ disks: [], extension: { off: "deleted", deletedEpoch: 3, retired } });
 
 test("the record of a deletion notes when each former disk was last written", () => {
   const disks = ["/vm/db", "/vm/gone", "rbd://mon/vms/db"].map((source) => `<berth-left:disk source="${source}"/>`);
   const xml = `<domain><metadata><berth-left:disks>${disks.join("")}</berth-left:disks></metadata></domain>`;
   const inspectDisks = (sources: readonly { place: string }[]) =>
     immediately(() => sources.map(({ place }) => (place === "/vm/gone" ? missing : file(5))));
-  expect(startingHost().finish(outlivedDisks({ inspectDisks }, onDisk({ xml })))).toEqual([
+  const backingChain = (path: string) => immediately(() => (path === "/vm/db" ? ["/vm/base"] : undefined));
+  expect(startingHost().finish(outlivedDisks({ inspectDisks, backingChain }, onDisk({ xml })))).toEqual([
     { path: "/vm/db", modifiedMs: 5 },
+    { path: "/vm/base", modifiedMs: 5 },
     { path: "/vm/gone", modifiedMs: 0 },
     { path: "vms/db", modifiedMs: 0 },
   ]);
@@ -25,8 +27,20 @@ test.each([
   ["a volume that was kept", deleted, present("a"), true],
   ["a new file at its path", deleted, file(6), false],
   ["a file that is still to be created", deleted, missing, false],
-  ["a disk that the guest has run on since", onDisk({ extension: { retired } }), file(5), false],
-  ["a disk that nothing has left", onDisk({ disks: [], extension: { off: "deleted" } }), file(5), false],
+  ["a disk that the guest has run on since", onDisk({ extension: { deletedEpoch: 3, retired } }), file(5), false],
+  [
+    "a kept file that its home has recorded",
+    onDisk({ extension: { deletedEpoch: 3, retired, unopened: ["/vm/db"] } }),
+    file(5),
+    true,
+  ],
+  ["an overlay of a guest that was never deleted", onDisk({ disks: [], extension: { retired } }), file(5), false],
+  [
+    "a disk that nothing has left",
+    onDisk({ disks: [], extension: { off: "deleted", deletedEpoch: 3 } }),
+    file(5),
+    false,
+  ],
 ])("a start after a deletion is refused or not on %s", (_, record, here, isRefused) => {
   const { world, check, finish } = startingHost(record);
   world.files.set("/vm/other", file(5)).set("/vm/db", here);

@@ -13,6 +13,7 @@ import { promisedDisks } from "../../storage/records/promised-disks.ts";
 import { givenFiles } from "../engine/created-files.ts";
 import { readJobs } from "../engine/job-files.ts";
 import { guestHosts, inspect, lvmHint, refusal, type TaskDependencies } from "./task-context.ts";
+import { isUnmounted } from "./unmounted-disks.ts";
 
 interface OwnFile {
   readonly source: DiskSource;
@@ -120,9 +121,11 @@ async function reasonToKeep(
   const isReplaced = !deps.records.get(guest)?.applied && (recorded.inode ?? here.inode) !== here.inode;
   if (!isMissing)
     return isSameDisk(recorded, here) && !isReplaced ? undefined : `it is not the file that ${guest} wrote`;
-  const home = deps.records.get(guest)?.host;
-  if (recorded.shared) return here.shared ? undefined : `its storage is not available on ${self}`;
-  return home === versionHost(self) ? undefined : `it is on ${home}`;
+  const record = deps.records.get(guest);
+  if (!recorded.shared && record?.host !== versionHost(self)) return `it is on ${record?.host}`;
+  return isUnmounted(record, { ...recorded, place: source.place }, here)
+    ? `its storage is not available on ${self}`
+    : undefined;
 }
 
 function recordedFiles({ disks, firmware, extension }: StateRecord): readonly OwnFile[] {

@@ -6,10 +6,10 @@ import { type DiskSurvival, type Loss, lossOf } from "@berth/records/backups/res
 import { isFound } from "@berth/records/disks";
 import { knownPlaces } from "@berth/records/former-disks";
 import { reasonOf } from "@berth/runtime/agent-error";
-import { diskHost, missingMountAbove } from "@berth/storage";
 import { definedXml } from "../../guests/definitions/next-definition.ts";
 import type { Volume } from "../../pools/pool-service.ts";
 import { guestHosts, inspect, reachableHosts, type TaskDependencies } from "./task-context.ts";
+import { isUnmounted } from "./unmounted-disks.ts";
 import { placeOf, volumeOf } from "./volume-guest.ts";
 
 export async function findLoss(
@@ -98,12 +98,9 @@ async function findSurvivors(
     const [found] = await inspect(deps, [source?.place === place ? source : place]);
     if (found !== undefined && isFound(found)) return { place, is: "present" };
     if (!place.startsWith("/") || place.startsWith("/dev/")) return unknown("it is neither a file nor in a pool");
-    // Hosts may mount a share at different points, so the recorded point counts only for a local disk.
-    const hasOtherMount = shared
-      ? !found?.shared
-      : found?.mount !== (record?.extension?.mounts?.[place] ?? found?.mount);
-    const isUnmounted = hasOtherMount || missingMountAbove(place, diskHost()) !== undefined;
-    return isUnmounted ? unknown("its storage is not mounted") : { place, is: "missing" };
+    return isUnmounted(record, { place, shared }, found)
+      ? unknown("its storage is not mounted")
+      : { place, is: "missing" };
   };
   return Promise.all(
     written.map(async (disk) => ({

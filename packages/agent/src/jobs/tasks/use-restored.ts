@@ -5,7 +5,10 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import {
+  describeSource,
+  disksByTarget,
   firmwareLocations,
+  isWritableDisk,
   leftDisksElement,
   leftDisksNote,
   parseXml,
@@ -50,12 +53,25 @@ export async function useRestored(subject: Subject, task: TaskOf<"use-restored">
 async function fetchStates(subject: Subject, task: TaskOf<"use-restored">, definition: XmlElement) {
   const { deps, jobId } = subject;
   try {
+    if (task.mode === "replace") requirePlannedDisks(subject, task);
     await requireOwnFirmware(subject, definition, task.mode);
     return task.keepsFirmware ? undefined : await deps.backups.firmware.fetch(jobId, task.source);
   } catch (error) {
     const hasBegun = deps.backups.openJobs().find(({ id }) => id === jobId)?.hasBegun !== false;
     throw task.mode !== "replace" || hasBegun ? error : new AgentError("REFUSED", reasonOf(error));
   }
+}
+
+/** The job's definition is from its plan, so it lacks a disk that the guest has got or moved during the copy. */
+function requirePlannedDisks({ deps, guest }: Subject, { xml, left }: TaskOf<"use-restored">): void {
+  const sourcesIn = (text: string) => {
+    const parse = parseXml(text);
+    return [...(parse.ok ? disksByTarget(parse.root).values() : [])].filter(isWritableDisk).map(describeSource);
+  };
+  const planned = [...sourcesIn(xml), ...left.map(({ source }) => source)];
+  const other = sourcesIn(deps.startCheck.recordOf(guest)?.xml ?? "").find((source) => !planned.includes(source));
+  if (other !== undefined)
+    throw refusal(`${guest} has got the disk ${other} since the restore was planned; repeat the command`);
 }
 
 /** @param fetched undefined if the guest keeps its recorded firmware state */

@@ -55,6 +55,7 @@ const extensionSchema: z.ZodType<RecordExtension & { readonly sizesOf?: string }
   displaced: z.array(displaced).exactOptional(),
   formerNames: texts.exactOptional(),
   renamedFrom: text.exactOptional(),
+  keptMs: z.record(text, z.number()).exactOptional(),
   deletedEpoch: z.int().exactOptional(),
 });
 
