@@ -43,8 +43,10 @@ test("a restore does not shut down a guest that has the last copy of a removed d
   await onOwner("mkdir -m 755 /run/images");
   await adoptAndBackUp("mail", "/run/images/mail.qcow2");
   const pid = await pidOf("mail");
-  await onOwner("rm /run/images/mail.qcow2");
-  expect(await backups.refusal("restore mail --yes")).toContain("only the running mail still has that disk");
+  for (const script of [`cp ${nasPath}/base/qcow2 new; mv new mail.qcow2`, "rm mail.qcow2"]) {
+    await onOwner(`cd /run/images; ${script}`);
+    expect(await backups.refusal("restore mail --yes")).toContain("only the running mail still has that disk");
+  }
   expect(await pidOf("mail")).toBe(pid);
   await backups.berth("stop mail --yes");
   expect(await backups.berth("restore mail --yes")).toContain("The old disk /run/images/mail.qcow2 is missing");
@@ -85,15 +87,29 @@ test("a successor whose disk is created in the kept file of a deleted guest does
   expect(await backups.refusal("restore shop --yes")).toContain("another guest that has had the name shop");
 });
 
-test("a restore is taken back if the guest gets another disk during the copy", async () => {
+/** Runs the script on the guest's host while the restore's copy hangs. */
+async function duringCopy<Result>(guest: string, script: string, restore: () => Promise<Result>): Promise<Result> {
+  const count = async () => (await backups.site.sh("ls -a")).split(`berth-${guest}-vda`).length;
+  const [before, hanging] = [await count(), backups.hangCopies(nasPath)];
+  const result = restore();
+  await expect.poll(count, soon).toBeGreaterThan(before);
+  await backups.onHostOf(guest, script);
+  hanging[Symbol.dispose]();
+  return result;
+}
+
+test("a restored guest keeps the hardware that it has got during the copy", async () => {
   await adoptAndBackUp("wiki", `${nasPath}/wiki.qcow2`);
   await backups.site.sh("cp base/qcow2 extra.qcow2");
-  const hanging = backups.hangCopies(nasPath);
-  const refusal = backups.refusal("restore wiki --yes");
-  await expect.poll(() => backups.site.sh("ls -a"), soon).toContain("berth-wiki-vda");
-  await onOwner(`virsh attach-disk wiki ${nasPath}/extra.qcow2 vdb --subdriver qcow2 --config`);
-  hanging[Symbol.dispose]();
-  expect(await refusal).toContain(`wiki has got the disk ${nasPath}/extra.qcow2`);
+  const attach = `virsh attach-disk wiki ${nasPath}/extra.qcow2 vdb --subdriver qcow2 --config`;
+  await duringCopy("wiki", attach, () => backups.berth("restore wiki --yes"));
+  expect(await backups.images("wiki")).toEqual([expect.stringContaining("berth-wiki-vda"), `${nasPath}/extra.qcow2`]);
+});
+
+test("a restore is taken back if the disk that it replaces moves during the copy", async () => {
+  const move = `virsh snapshot-create-as wiki --disk-only --no-metadata --diskspec vda,file=${nasPath}/top.qcow2 --diskspec vdb,snapshot=no`;
+  const refusal = await duringCopy("wiki", move, () => backups.refusal("restore wiki --yes"));
+  expect(refusal).toContain(`has got the disk ${nasPath}/top.qcow2`);
   await backups.runs("wiki");
-  expect(await backups.images("wiki")).toContain(`${nasPath}/wiki.qcow2`);
+  expect(await backups.images("wiki")).toContain(`${nasPath}/top.qcow2`);
 });

@@ -172,6 +172,11 @@ export class GuestBackups {
 /** Each further file of a chain slows every read, and is one more whose damage loses the newest backup. */
 const chainMax = 40;
 
+/** Returns the time in a backup's name, which is known even if its manifest cannot be read. */
+export function timeOf({ name }: Pick<Folder, "name">): number {
+  return Date.parse(name.replace(/^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\d)Z.*/, "$1-$2-$3:$4:$5Z"));
+}
+
 /** Returns the year and month in a backup's name, as one number. */
 export function monthOf({ name }: Pick<Folder, "name">): number {
   return Number(name.slice(0, 6));

@@ -33,7 +33,9 @@ describe("a restore", () => {
     expect([doubtful.backup.serial, doubtful.earlierDamage]).toEqual([2, "rot"]);
     expect(() => chosen(catalogOf([backup(1), backup(3, 2)]))).toThrow(`${nameOf(2)}, which is missing`);
     const unreadable = (day: number) => catalogOf([backup(2)], { unreadable: [{ uuid: "u", name: nameOf(day) }] });
-    expect(() => chosen(unreadable(3))).toThrow("cannot be read");
+    for (const choice of [{}, { atMs: timeOf(3) }])
+      expect(() => chosen(unreadable(3), choice)).toThrow("cannot be read");
+    expect(chosen(unreadable(3), { name: nameOf(2) })).toEqual([2, true]);
     expect([chosen(unreadable(1)), chosen(unreadable(3), { atMs: timeOf(2) })]).toEqual([
       [2, true],
       [2, true],

@@ -12,8 +12,8 @@ import { createDisk, newDisk, useDisk } from "./disk-tasks.ts";
 import { growDisk } from "./grow-disk.ts";
 import { nativeImagesOf, planNativeSnapshot } from "./native-snapshots.ts";
 import { repairReplicas, verifyReplicas } from "./replica-tasks.ts";
-import { requireRestartable } from "./restart-check.ts";
 import { restore } from "./restore-task.ts";
+import { requireSafeShutdown } from "./shutdown-check.ts";
 import { createSnapshot, deleteSnapshot, requireWholeImages, revertSnapshot } from "./snapshot-tasks.ts";
 import {
   isAtHome,
@@ -86,7 +86,7 @@ export async function withPlannedTask<Result>(
     const planned = await (native
       ? planNativeSnapshot(subject, native, task)
       : snapshotPlanners[task.kind](subject, task as never));
-    if (planned.needsStop) await requireRestartable(deps, guest, await images.definition({ inactive: true }));
+    if (planned.needsStop) await requireSafeShutdown(deps, guest, await images.definition({ inactive: true }));
     const warnings = (task.kind === "create-snapshot" ? later : []).map(
       (target) => `warning: The snapshot does not include ${target}, which ${guest} gets at its next start.`,
     );

@@ -3,6 +3,7 @@
 import { dirname } from "node:path";
 import {
   backingChain,
+  describeSource,
   diskDevice,
   disksByTarget,
   hasEncryptedImage,
@@ -26,11 +27,12 @@ import { isSharedPath } from "../../policy/shared-path.ts";
 import { findLoss, lostUnsavedDisks } from "./disk-survival.ts";
 import { requireSpace, withinReserve } from "./free-space.ts";
 import { planCreation } from "./job-files.ts";
-import { describeOldDisks, requireRestartable } from "./restart-check.ts";
 import { restoredDefinition } from "./restored-definition.ts";
 import { firmwareUsers, requireFittingFirmware, requireNoOriginal, requireOwnFirmware } from "./restored-firmware.ts";
+import { requireSafeShutdown } from "./shutdown-check.ts";
 import {
   type DiskGuest,
+  inspect,
   type PlannedTask,
   reachableHosts,
   refusal,
@@ -85,13 +87,11 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
   });
   if (restores !== "nothing") {
     await requireOwnFirmware(subject, definition, mode);
-    if (mode === "replace") await requireRestartable(deps, guest, definition);
+    if (mode === "replace") await requireSafeShutdown(deps, guest, definition);
     if (mode === "foreign") await requireNoOriginal(subject, definition);
     if (present !== undefined && !keepsFirmware) await requireFittingFirmware(guest, saved, present);
   }
-  const describeOld = async () =>
-    ifLost || present === undefined ? [] : describeOldDisks(deps, guest, present, images);
-  const oldDisks = await describeOld();
+  const oldDisks = ifLost || present === undefined ? [] : await describeOldDisks(subject, present, images);
   const created = [...(creation.paths ?? []), ...(creation.places ?? [])];
   const isEncrypted = destinations.some(({ element }) => element !== undefined && hasEncryptedImage(element));
   return {
@@ -113,12 +113,23 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
       await creation.run(control);
       if (!keepsFirmware) await deps.backups.spreadFirmware(subject.jobId, task.source, reachableHosts(deps));
       // The copy takes long, and the next step shuts the guest down.
-      if (mode === "replace") await requireRestartable(deps, guest, definition);
-      await describeOld();
+      if (mode === "replace") await requireSafeShutdown(deps, guest, definition);
       if (ifLost && (await lossNow(created)) !== "everything")
         throw refusal(`the disks of ${guest} have reappeared, so they stay`);
     },
   };
+}
+
+async function describeOldDisks({ deps }: Subject, present: XmlElement, replaced: ReadonlyMap<string, unknown>) {
+  const sentences: string[] = [];
+  for (const [target, disk] of disksByTarget(present)) {
+    if (!replaced.has(target)) continue;
+    const source = readDisk(disk);
+    const [here] = source?.type === "file" ? await inspect(deps, [source]).catch(() => []) : [];
+    const fate = here?.status.is === "missing" ? `missing on ${deps.home.self}` : "kept until you delete it";
+    sentences.push(`The old disk ${describeSource(disk)} is ${fate}.`);
+  }
+  return sentences;
 }
 
 /** Gives the backup's disks the targets that they have in the guest now. `imageOf` finds their files. */

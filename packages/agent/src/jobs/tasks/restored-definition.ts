@@ -72,6 +72,29 @@ export function restoredDefinition(restoration: Restoration) {
   return { definition, sentences, left: leftOf(base, moved, restoration) };
 }
 
+/**
+ * Puts the restored disks of a plan into the guest's present definition, which may have changed during the copy.
+ * @param isRestored whether the job has created a disk
+ * @throws AgentError if a disk that the plan does not know has the target of a restored or dropped one
+ */
+export function withPlannedDisks(
+  present: XmlElement,
+  planned: XmlElement,
+  { left, dropped = [] }: Pick<TaskOf<"use-restored">, "left" | "dropped">,
+  isRestored: (disk: XmlElement) => boolean,
+): XmlElement {
+  const restored = new Map([...disksByTarget(planned)].filter(([, disk]) => isRestored(disk)));
+  return mapDisks(withoutLeftDisks(withDisksOf(present, planned, restored)), (disk, target) => {
+    if (!restored.has(target) && !dropped.includes(target)) return disk;
+    const source = describeSource(disk);
+    if (!isRestored(disk) && !left.some((each) => each.source === source))
+      throw refusal(
+        `the guest has got the disk ${source} as ${target} since the restore was planned; repeat the command`,
+      );
+    return restored.get(target) ?? [];
+  });
+}
+
 /** Lists all that an earlier policy may name, and that the guest must not return to. */
 function leftOf(base: XmlElement, moved: readonly FirmwareLocation[], restoration: Restoration) {
   const { backup, saved, present, images, lost, mode } = restoration;

@@ -6,13 +6,12 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import {
   describeSource,
-  disksByTarget,
   firmwareLocations,
-  isWritableDisk,
   leftDisksElement,
   leftDisksNote,
   parseXml,
   writeInline,
+  writeXml,
   writtenDisks,
   type XmlElement,
 } from "@berth/domain-xml";
@@ -28,6 +27,7 @@ import { promiseOf, taskOf } from "../../core/tasks.ts";
 import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
 import { definedXml } from "../../guests/definitions/next-definition.ts";
 import { saveCopies } from "../../storage/records/guest-metadata.ts";
+import { withPlannedDisks } from "./restored-definition.ts";
 import { requireOwnFirmware } from "./restored-firmware.ts";
 import { SnapshotGuest } from "./snapshot-guest.ts";
 import { type DiskGuest, inspect, type PlannedTask, refusal, type TaskOf } from "./task-context.ts";
@@ -53,8 +53,7 @@ export async function useRestored(subject: Subject, task: TaskOf<"use-restored">
 async function fetchStates(subject: Subject, task: TaskOf<"use-restored">, definition: XmlElement) {
   const { deps, jobId } = subject;
   try {
-    if (task.mode === "replace") requirePlannedDisks(subject, task);
-    await requireOwnFirmware(subject, definition, task.mode);
+    await requireOwnFirmware(subject, definitionNow(subject, task, definition), task.mode);
     return task.keepsFirmware ? undefined : await deps.backups.firmware.fetch(jobId, task.source);
   } catch (error) {
     const hasBegun = deps.backups.openJobs().find(({ id }) => id === jobId)?.hasBegun !== false;
@@ -62,36 +61,33 @@ async function fetchStates(subject: Subject, task: TaskOf<"use-restored">, defin
   }
 }
 
-/** The job's definition is from its plan, so it lacks a disk that the guest has got or moved during the copy. */
-function requirePlannedDisks({ deps, guest }: Subject, { xml, left }: TaskOf<"use-restored">): void {
-  const sourcesIn = (text: string) => {
-    const parse = parseXml(text);
-    return [...(parse.ok ? disksByTarget(parse.root).values() : [])].filter(isWritableDisk).map(describeSource);
-  };
-  const planned = [...sourcesIn(xml), ...left.map(({ source }) => source)];
-  const other = sourcesIn(deps.startCheck.recordOf(guest)?.xml ?? "").find((source) => !planned.includes(source));
-  if (other !== undefined)
-    throw refusal(`${guest} has got the disk ${other} since the restore was planned; repeat the command`);
+/** A guest that is replaced keeps the hardware that it has now, and not that of the time of the plan. */
+function definitionNow({ deps, guest, jobId }: Subject, task: TaskOf<"use-restored">, planned: XmlElement): XmlElement {
+  const record = task.mode === "replace" ? deps.startCheck.recordOf(guest) : undefined;
+  const parse = parseXml(record?.uuid === uuidIn(task.xml) ? record.xml : "");
+  const isRestored = (disk: XmlElement) => describeSource(disk).includes(jobId.slice(0, 8));
+  return parse.ok ? withPlannedDisks(parse.root, planned, task, isRestored) : planned;
 }
 
 /** @param fetched undefined if the guest keeps its recorded firmware state */
 async function switchGuest(
   subject: SnapshotGuest,
   task: TaskOf<"use-restored">,
-  definition: XmlElement,
+  planned: XmlElement,
   fetched: FirmwareStates | undefined,
 ): Promise<readonly string[]> {
   const { job } = subject;
   const { deps, guest } = job;
   const { home } = deps.recorder.machine;
   const held = deps.records.get(guest);
-  const restored = writtenDisks(definition).filter(({ source }) => source.place.includes(job.jobId.slice(0, 8)));
+  const restored = writtenDisks(planned).filter(({ source }) => source.place.includes(job.jobId.slice(0, 8)));
   // The operator may have given the job's stop up, and started the guest on the restored state.
   if (held !== undefined && restored.some(({ source }) => hasRunOn(held, source.place))) return [];
   await subject.until(`${guest} is not off, or its promise has not arrived`, async () => {
     const isPromised = deps.backups.guest(guest) !== undefined;
     return isPromised && home.isOff(guest) && deps.ownership.mayRunOn(guest) === undefined;
   });
+  const definition = definitionNow(job, task, planned);
   const states = fetched ?? held?.firmware;
   const locations = firmwareLocations(definition);
   const found = await inspect(
@@ -100,7 +96,7 @@ async function switchGuest(
   );
   if (held !== undefined) await saveRecord(job, held);
   job.check();
-  await define(subject, task, held);
+  await define(subject, { ...task, xml: writeXml(definition) }, held);
   const sentences: string[] = [];
   for (const [index, location] of locations.entries()) {
     const { files } = states?.find((state) => state?.kind === location.kind) ?? {};
