@@ -15,7 +15,12 @@ export function missingMountAbove(path: string, host: DiskHost, etc = "/etc"): s
     ]),
   ];
   const real = (each: string) => locatePath(each, host)?.local ?? resolve(each);
+  const isBelow = (inner: string, point: string) => `${inner}/`.startsWith(`${point}/`);
+  const target = real(path);
+  // A file system that is mounted at or below the point has the path, whatever is missing above it.
+  const isCovered = (point: string) =>
+    host.mounts.some((mount) => isBelow(mount.point, point) && isBelow(target, mount.point));
   return configured
     .map(([, point = ""]) => real(unescapeOctal(point.trim())))
-    .find((point) => `${real(path)}/`.startsWith(`${point}/`) && !host.mounts.some((mount) => mount.point === point));
+    .find((point) => isBelow(target, point) && !isCovered(point));
 }

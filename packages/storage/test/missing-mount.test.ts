@@ -13,3 +13,14 @@ test("a path counts as unmounted if fstab or a mount unit names a point above it
   const found = paths.map((path) => missingMountAbove(path, diskHost(), etc));
   expect(found).toEqual(["/srv/my backup", "/mnt/nas", undefined, undefined, undefined]);
 });
+
+test("a missing mount does not count for a path on a file system that is mounted below it", () => {
+  const etc = testDirectory();
+  writeFileSync(`${etc}/fstab`, "/dev/sdb1 /srv ext4 noauto");
+  const host = diskHost();
+  const mounts = host.mounts
+    .filter(({ point }) => point === "/")
+    .flatMap((root) => [root, { ...root, point: "/srv/guests" }]);
+  const found = ["/srv/guests/db", "/srv/other"].map((path) => missingMountAbove(path, { ...host, mounts }, etc));
+  expect(found).toEqual([undefined, "/srv"]);
+});

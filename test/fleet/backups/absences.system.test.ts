@@ -75,6 +75,10 @@ test("after a restored guest is deleted with its disks, no rollback starts it on
       .poll(async () => (await backups.site.client(host).run("events --since 10m")).output, soon)
       .toContain("app.qcow2 is outdated");
   expect((await backups.site.locate("app")).state).not.toBe("running");
+  await backups.berth("delete app --yes");
+  await backups.berth("restore app --yes");
+  await backups.runs("app");
+  expect(await backups.images("app")).not.toContain(`${nasPath}/app.qcow2`);
 });
 
 test("a successor whose disk is created in the kept file of a deleted guest does not get its backups", async () => {

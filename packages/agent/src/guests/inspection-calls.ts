@@ -38,6 +38,8 @@ export const inspectionCalls = {
   ],
   /** `facts` is absent if the host lacks the link. */
   inspectLink: [link, z.object({ facts: linkFacts.optional() })],
+  /** Says why a job must not shut down a guest that runs on the host, and start it with this definition. */
+  inspectShutdown: [z.object({ guest, xml: text }), z.object({ obstacle: text.optional() })],
   /** Makes the host attempt again the changes that the running guest has rejected or ignored, if it has any. */
   retryLiveChanges: [z.object({ guest }), z.object({ hasAny: z.boolean() })],
 } as const;

@@ -26,6 +26,7 @@ const timeoutsMs: Partial<Record<Call, number>> = {
   inspectImage: 55_000,
   inspectDirectory: 15_000,
   inspectLink: 20_000,
+  inspectShutdown: 30_000,
   retryLiveChanges: 20_000,
   finish: pausedMaxMs,
   forgetCheckpoints: 30_000,

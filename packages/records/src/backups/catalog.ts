@@ -174,6 +174,7 @@ const chainMax = 40;
 
 /** Returns the time in a backup's name, which is known even if its manifest cannot be read. */
 export function timeOf({ name }: Pick<Folder, "name">): number {
+  // biome-ignore lint/style/noRestrictedGlobals: parsing a time reads no clock.
   return Date.parse(name.replace(/^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\d)Z.*/, "$1-$2-$3:$4:$5Z"));
 }
 

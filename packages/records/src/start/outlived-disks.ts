@@ -2,6 +2,7 @@
  * `delete --disks` keeps the disks that a restore or a move has left, and an earlier policy still names them. The record
  * of the deletion notes when each was last written, because a new guest's file may take the path of one.
  */
+import { guestWord } from "@berth/model";
 import { type FoundDisk, sourceAt } from "../disks.ts";
 import { leftPlaces } from "../former-disks.ts";
 import type { DiskPorts } from "../ports.ts";
@@ -47,7 +48,8 @@ export function* outlivedDiskObstacle(
     const [here] = (yield* ports.inspectDisks([source])) as [FoundDisk];
     const isAnotherFile = here.stamp !== undefined && here.stamp.modifiedMs !== left.modifiedMs;
     if (here.status.is === "missing" || isAnotherFile) continue;
-    const why = `its disk ${source.place} is outdated: a restore or a move has left it, and the disk that took its place was deleted; restore a backup`;
+    const name = guestWord(record.guest);
+    const why = `its disk ${source.place} is outdated: a restore or a move has left it, and the disk that took its place was deleted; to get its last backup, run \`berth delete ${name}\` and then \`berth restore ${name}\``;
     return { why, source: source.place, isUnknown: false };
   }
   return undefined;

@@ -117,10 +117,14 @@ export class BackupDirectory {
     await this.#run(":", []);
   }
 
-  /** Whether another user can read the marker, which is created like every image. A share may ignore modes either way. */
+  /**
+   * Whether another user can read an image, or the marker, which is created like every new image. A share may ignore
+   * modes either way.
+   */
   async isExposed(): Promise<boolean> {
-    const script = `stat -c %a . "$1"
-      setpriv --reuid=$2 --regid=$2 --clear-groups cat "$1" >/dev/null 2>&1 || exit 0; echo read`;
+    const script = `stat -c %a . "$1"; as="setpriv --reuid=$2 --regid=$2 --clear-groups"
+      image=$($as find -L . -maxdepth 3 -name '*.qcow2' -readable -print -quit 2>/dev/null || :)
+      $as head -c 1 "\${image:-$1}" >/dev/null 2>&1 || exit 0; echo read`;
     const [folder = "", file = "", read] = (await this.#run(script, [marker, String(strangerId)])).split("\n");
     // The group's and the others' right to enter the folder, shifted onto their right to read the file.
     return read === "read" || ((Number.parseInt(folder, 8) << 2) & Number.parseInt(file, 8) & 0o044) !== 0;

@@ -7,6 +7,7 @@ import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
 import { readLinkFacts, thisLinkHost } from "../../guests/link-facts.ts";
 import { isSharedPath } from "../../policy/shared-path.ts";
 import { authorizeTasks } from "./guest-tasks.ts";
+import { shutdownObstacle } from "./shutdown-check.ts";
 import type { TaskDependencies } from "./task-context.ts";
 
 export interface InspectionDependencies extends TaskDependencies {
@@ -34,6 +35,10 @@ export function serveInspections(deps: InspectionDependencies): void {
       return { isShared, hasDirectIo: isShared && (await hasDirectIo(path, base)) };
     },
     inspectLink: async (_from, link) => ({ facts: await readLinkFacts(link, links) }),
+    async inspectShutdown(from, { guest, xml }) {
+      authorizeTasks(deps, from);
+      return { obstacle: await shutdownObstacle(deps, guest, xml) };
+    },
     async retryLiveChanges(from, { guest }) {
       authorizeTasks(deps, from);
       return { hasAny: await retryLiveChanges(deps, guest) };

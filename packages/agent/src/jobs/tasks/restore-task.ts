@@ -125,7 +125,8 @@ async function describeOldDisks({ deps }: Subject, present: XmlElement, replaced
   for (const [target, disk] of disksByTarget(present)) {
     if (!replaced.has(target)) continue;
     const source = readDisk(disk);
-    const [here] = source?.type === "file" ? await inspect(deps, [source]).catch(() => []) : [];
+    const [here] =
+      source?.type === "file" || source?.type === "volume" ? await inspect(deps, [source]).catch(() => []) : [];
     const fate = here?.status.is === "missing" ? `missing on ${deps.home.self}` : "kept until you delete it";
     sentences.push(`The old disk ${describeSource(disk)} is ${fate}.`);
   }
