@@ -75,7 +75,7 @@ export interface RecordExtension {
   /** A block job is writing to one of the backing images. */
   readonly isCommitting?: true;
   /** Overlays that the guest has left by a commit or a revert, or a deleted guest's former disks, and when each was last written. */
-  readonly retired?: readonly { readonly path: string; readonly modifiedMs: number }[];
+  readonly retired?: readonly { readonly path: string; readonly modifiedMs: number; readonly bytes?: number }[];
   /** The files of recent backups. They look like overlays, and outlast a power cut. */
   readonly backupFiles?: readonly string[];
   /** Absent if it is unknown. */

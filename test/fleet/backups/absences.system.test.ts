@@ -93,7 +93,7 @@ test("a successor whose disk is created in the kept file of a deleted guest does
 
 /** Runs the script on the guest's host while the restore's copy hangs. */
 async function duringCopy<Result>(guest: string, script: string, restore: () => Promise<Result>): Promise<Result> {
-  const count = async () => (await backups.site.sh("ls -a")).split(`berth-${guest}-vda`).length;
+  const count = async () => (await backups.site.sh("find .")).split(`berth-${guest}-vda`).length;
   const [before, hanging] = [await count(), backups.hangCopies(nasPath)];
   const result = restore();
   await expect.poll(count, soon).toBeGreaterThan(before);
@@ -116,4 +116,26 @@ test("a restore is taken back if the disk that it replaces moves during the copy
   expect(refusal).toContain(`has got the disk ${nasPath}/top.qcow2`);
   await backups.runs("wiki");
   expect(await backups.images("wiki")).toContain(`${nasPath}/top.qcow2`);
+});
+
+test("a restore is taken back if the guest's file is removed during the copy", async () => {
+  await adoptAndBackUp("crm", "/run/images/crm.qcow2");
+  const pid = await pidOf("crm");
+  const refusal = await duringCopy("crm", "rm /run/images/crm.qcow2", () =>
+    backups.refusal("restore crm --pool p --yes"),
+  );
+  expect(refusal).toContain("only the running crm still has that disk");
+  expect(await pidOf("crm")).toBe(pid);
+});
+
+test("`restore --all` is taken back if a lost disk reappears during the copy", async () => {
+  for (const guest of ["crm", "wiki"]) await backups.berth(`delete ${guest} --yes`);
+  await adoptAndBackUp("erp", `${nasPath}/erp.qcow2`);
+  await backups.berth("stop erp --yes");
+  await backups.site.sh("mv erp.qcow2 erp.away");
+  const refusal = await duringCopy("erp", `mv ${nasPath}/erp.away ${nasPath}/erp.qcow2`, () =>
+    backups.refusal("restore --all --yes"),
+  );
+  expect(refusal).toContain("the disks of erp have reappeared");
+  expect(await backups.images("erp")).toEqual([`${nasPath}/erp.qcow2`]);
 });

@@ -73,8 +73,10 @@ export function* describeImages(
     return mount === undefined ? [] : [[path, mount]];
   });
   const retired = [
-    // Only a run shows that an image is in use again. A refused start leaves a definition that names it too.
-    ...(held?.extension?.retired ?? []).filter(({ path }) => occasion === "at home" || !used.has(path)),
+    // A refused start leaves a definition that names a deleted guest's former disk, so only a run ends that entry.
+    ...(held?.extension?.retired ?? []).filter(
+      ({ path, bytes }) => !used.has(path) || (bytes !== undefined && occasion !== "new run"),
+    ),
     ...left.flatMap((path) => {
       const modifiedMs = found.get(path)?.stamp?.modifiedMs;
       return modifiedMs === undefined ? [] : [{ path, modifiedMs }];

@@ -1,6 +1,6 @@
 /**
  * `delete --disks` keeps the disks that a restore or a move has left, and an earlier policy still names them. The record
- * of the deletion notes when each was last written, because a new guest's file may take the path of one.
+ * of the deletion notes the length and time of each, because a new guest's file may take the path of one.
  */
 import { guestWord } from "@berth/model";
 import { type FoundDisk, sourceAt } from "../disks.ts";
@@ -15,9 +15,6 @@ import { hasRunOn } from "./outdated-copy.ts";
 
 type Ports = Pick<DiskPorts, "inspectDisks">;
 
-/** The time of a volume, or of a file that was not found. */
-const unknownMs = 0;
-
 /** Returns the former disks of a guest that is being deleted, and their backing images, which policy may name instead. */
 export function* outlivedDisks(
   ports: Ports & Pick<DiskPorts, "backingChain">,
@@ -28,7 +25,7 @@ export function* outlivedDisks(
     const isPath = place.startsWith("/");
     for (const path of [place, ...((isPath && (yield* ports.backingChain(place))) || [])]) {
       const [here] = isPath ? yield* ports.inspectDisks([sourceAt(path)]) : [];
-      disks.push({ path, modifiedMs: here?.stamp?.modifiedMs ?? unknownMs });
+      disks.push({ path, bytes: 0, modifiedMs: 0, ...here?.stamp });
     }
   }
   return disks;
@@ -46,7 +43,9 @@ export function* outlivedDiskObstacle(
     const left = record.extension.retired.find(({ path }) => path === source.place);
     if (left === undefined) continue;
     const [here] = (yield* ports.inspectDisks([source])) as [FoundDisk];
-    const isAnotherFile = here.stamp !== undefined && here.stamp.modifiedMs !== left.modifiedMs;
+    // A copy has another time, but the same length.
+    const { modifiedMs, bytes } = here.stamp ?? left;
+    const isAnotherFile = modifiedMs !== left.modifiedMs && bytes !== left.bytes;
     if (here.status.is === "missing" || isAnotherFile) continue;
     const name = guestWord(record.guest);
     const why = `its disk ${source.place} is outdated: a restore or a move has left it, and the disk that took its place was deleted; to get its last backup, run \`berth delete ${name}\` and then \`berth restore ${name}\``;

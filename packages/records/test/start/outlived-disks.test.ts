@@ -4,8 +4,8 @@ import { outlivedDisks } from "../../src/start/outlived-disks.ts";
 import { immediately } from "../../src/task.ts";
 import { definition, missing, onDisk, present, startingHost } from "./starting-host.ts";
 
-const file = (modifiedMs: number): FoundDisk => ({ ...present("a"), stamp: { bytes: 1, modifiedMs } });
-const retired = [{ path: "/vm/db", modifiedMs: 5 }];
+const file = (modifiedMs: number, bytes = 1): FoundDisk => ({ ...present("a"), stamp: { bytes, modifiedMs } });
+const retired = [{ path: "/vm/db", modifiedMs: 5, bytes: 1 }];
 const deleted = onDisk({ disks: [], extension: { off: "deleted", deletedEpoch: 3, retired } });
 
 test("the record of a deletion notes when each former disk was last written", () => {
@@ -15,17 +15,19 @@ test("the record of a deletion notes when each former disk was last written", ()
     immediately(() => sources.map(({ place }) => (place === "/vm/gone" ? missing : file(5))));
   const backingChain = (path: string) => immediately(() => (path === "/vm/db" ? ["/vm/base"] : undefined));
   expect(startingHost().finish(outlivedDisks({ inspectDisks, backingChain }, onDisk({ xml })))).toEqual([
-    { path: "/vm/db", modifiedMs: 5 },
-    { path: "/vm/base", modifiedMs: 5 },
-    { path: "/vm/gone", modifiedMs: 0 },
-    { path: "vms/db", modifiedMs: 0 },
+    { path: "/vm/db", modifiedMs: 5, bytes: 1 },
+    { path: "/vm/base", modifiedMs: 5, bytes: 1 },
+    { path: "/vm/gone", modifiedMs: 0, bytes: 0 },
+    { path: "vms/db", modifiedMs: 0, bytes: 0 },
   ]);
 });
 
 test.each([
   ["the file that was kept", deleted, file(5), true],
   ["a volume that was kept", deleted, present("a"), true],
-  ["a new file at its path", deleted, file(6), false],
+  ["a copy of that file", deleted, file(6), true],
+  ["a file with its time", deleted, file(5, 2), true],
+  ["a new file at its path", deleted, file(6, 2), false],
   ["a file that is still to be created", deleted, missing, false],
   ["a disk that the guest has run on since", onDisk({ extension: { deletedEpoch: 3, retired } }), file(5), false],
   [

@@ -86,7 +86,9 @@ export async function withPlannedTask<Result>(
     const planned = await (native
       ? planNativeSnapshot(subject, native, task)
       : snapshotPlanners[task.kind](subject, task as never));
-    if (planned.needsStop) await requireSafeShutdown(deps, guest, await images.definition({ inactive: true }));
+    // A revert of the memory replaces the guest's process too, if their hardware differs.
+    if (task.kind === "revert-snapshot")
+      await requireSafeShutdown(deps, guest, await images.definition({ inactive: true }));
     const warnings = (task.kind === "create-snapshot" ? later : []).map(
       (target) => `warning: The snapshot does not include ${target}, which ${guest} gets at its next start.`,
     );

@@ -70,7 +70,13 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
   const restores = ifLost ? await lossNow() : "everything";
   const keepsFirmware = ifLost && hasNewerFirmware(record, backup);
   const destinations = restores === "everything" ? await destinationsOf(subject, task, opened, present) : [];
-  const { images, ...creation } = await planDisks(subject, task, opened, destinations);
+  // The copy takes long. These checks end it, because a recovery counts a step as done once its disks are complete.
+  const checkAgain = async (): Promise<void> => {
+    if (mode === "replace") await requireSafeShutdown(deps, guest, definition);
+    if (ifLost && (await lossNow(created)) !== "everything")
+      throw refusal(`the disks of ${guest} have reappeared, so they stay`);
+  };
+  const { images, ...creation } = await planDisks(subject, task, opened, destinations, checkAgain);
   const isReplacing = present !== undefined && restores === "everything";
   const lost = isReplacing ? await lostUnsavedDisks(deps, guest, backup, present) : [];
   const taken = mode === "add" ? [...(await firmwareUsers(subject, saved.definition, mode))] : [];
@@ -112,10 +118,6 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
       await verifyChain(opened, control);
       await creation.run(control);
       if (!keepsFirmware) await deps.backups.spreadFirmware(subject.jobId, task.source, reachableHosts(deps));
-      // The copy takes long, and the next step shuts the guest down.
-      if (mode === "replace") await requireSafeShutdown(deps, guest, definition);
-      if (ifLost && (await lossNow(created)) !== "everything")
-        throw refusal(`the disks of ${guest} have reappeared, so they stay`);
     },
   };
 }
@@ -184,6 +186,7 @@ async function planDisks(
   task: TaskOf<"restore">,
   opened: OpenBackup,
   disks: readonly Destination[],
+  afterCopy: () => Promise<void>,
 ): Promise<PlannedDisks> {
   const pools = await Promise.all(disks.map((disk) => poolOf(subject, task, opened.saved, disk)));
   const first = pools.find((pool) => pool !== undefined);
@@ -194,6 +197,7 @@ async function planDisks(
         fillOf(index)(image, { ...control, signal, onProgress }),
       );
     }
+    await afterCopy();
   };
   if (first === undefined) return planFiles(subject, task, disks, fillEach);
   const { deps, guest } = subject;

@@ -6,7 +6,7 @@ import { driverOf } from "@berth/drivers/driver-table";
 import type { Requirement } from "@berth/drivers/host-fit";
 import { guestProcess } from "@berth/drivers/libvirt/guest-process";
 import { guestWord, isActive } from "@berth/model";
-import { AgentError } from "@berth/runtime/agent-error";
+import { conditionOf } from "@berth/runtime/agent-error";
 import { diskHost, locatePath, openFiles, writableFiles } from "@berth/storage";
 import { inspect, reachableHosts, refusal, type TaskDependencies } from "./task-context.ts";
 
@@ -34,7 +34,7 @@ export async function requireSafeShutdown(deps: TaskDependencies, guest: GuestId
   const answer = await deps.moves.rpc
     .call(host, "inspectShutdown", { guest, xml: writeXml(next) })
     .catch((error: unknown) => {
-      if (!(error instanceof AgentError && error.code === "NOT_FOUND")) throw error;
+      if (conditionOf(error) !== "CALL_UNKNOWN") throw error;
     });
   if (answer?.obstacle !== undefined) throw refusal(answer.obstacle);
 }

@@ -45,7 +45,7 @@ const extensionSchema: z.ZodType<RecordExtension & { readonly sizesOf?: string }
   detached: texts.exactOptional(),
   formerDisks: texts.exactOptional(),
   isCommitting: flag,
-  retired: z.array(z.object({ path: text, modifiedMs: z.number() })).exactOptional(),
+  retired: z.array(z.object({ path: text, modifiedMs: z.number(), bytes: z.number().exactOptional() })).exactOptional(),
   backupFiles: texts.exactOptional(),
   history: z.object({ packed: text, revertsTo: texts }).exactOptional(),
   isHistoryDetached: flag,
