@@ -74,7 +74,10 @@ export interface RecordExtension {
   readonly formerDisks?: readonly string[];
   /** A block job is writing to one of the backing images. */
   readonly isCommitting?: true;
-  /** Overlays that the guest has left by a commit or a revert, or a deleted guest's former disks, and when each was last written. */
+  /**
+   * Overlays that the guest has left by a commit or a revert, and when each was last written. An entry with `bytes` is
+   * a former disk of a deleted guest.
+   */
   readonly retired?: readonly { readonly path: string; readonly modifiedMs: number; readonly bytes?: number }[];
   /** The files of recent backups. They look like overlays, and outlast a power cut. */
   readonly backupFiles?: readonly string[];

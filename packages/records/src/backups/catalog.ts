@@ -57,8 +57,8 @@ export interface Folder {
 
 export interface Catalog {
   readonly backups: readonly Backup[];
-  /** The folders whose manifest is damaged, or from a later release. */
-  readonly unreadable: readonly Folder[];
+  /** The folders whose manifest is damaged, or from a later release, and the time in the name of each. */
+  readonly unreadable: readonly (Folder & { readonly createdMs: number })[];
   /** The folders without a manifest, and when each was last changed. */
   readonly unfinished: readonly (Folder & { readonly modifiedMs: number })[];
 }
@@ -171,12 +171,6 @@ export class GuestBackups {
 
 /** Each further file of a chain slows every read, and is one more whose damage loses the newest backup. */
 const chainMax = 40;
-
-/** Returns the time in a backup's name, which is known even if its manifest cannot be read. */
-export function timeOf({ name }: Pick<Folder, "name">): number {
-  // biome-ignore lint/style/noRestrictedGlobals: parsing a time reads no clock.
-  return Date.parse(name.replace(/^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\d)Z.*/, "$1-$2-$3:$4:$5Z"));
-}
 
 /** Returns the year and month in a backup's name, as one number. */
 export function monthOf({ name }: Pick<Folder, "name">): number {

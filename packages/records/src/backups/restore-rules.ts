@@ -2,7 +2,7 @@
 import type { FirmwareTraits } from "@berth/domain-xml";
 import { Refusal } from "../refusal.ts";
 import { isComplete, type StateRecord } from "../state-record.ts";
-import { type Backup, type Catalog, GuestBackups, type GuestIdentity, timeOf } from "./catalog.ts";
+import { type Backup, type Catalog, GuestBackups, type GuestIdentity } from "./catalog.ts";
 
 export interface BackupChoice {
   readonly guest: string;
@@ -34,7 +34,7 @@ export function chooseBackup(catalog: Catalog, choice: BackupChoice) {
     throw new Refusal(`${guest} has no ${(name ?? choice.atMs) === undefined ? "" : "such "}backup`);
   const backups = byUuid.get(backup.uuid) as GuestBackups;
   const later = catalog.unreadable.find(
-    (each) => each.uuid === backup.uuid && each.name > backup.name && timeOf(each) <= atMs,
+    (each) => each.uuid === backup.uuid && each.name > backup.name && each.createdMs <= atMs,
   );
   if (later !== undefined && name === undefined)
     throw new Refusal(`the manifest of ${later.name} cannot be read; choose an earlier backup with --at`);

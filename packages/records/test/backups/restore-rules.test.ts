@@ -32,7 +32,8 @@ describe("a restore", () => {
     const doubtful = chooseBackup(catalogOf([backup(1), backup(2, 1, damaged)]), { guest: "db", identity: db });
     expect([doubtful.backup.serial, doubtful.earlierDamage]).toEqual([2, "rot"]);
     expect(() => chosen(catalogOf([backup(1), backup(3, 2)]))).toThrow(`${nameOf(2)}, which is missing`);
-    const unreadable = (day: number) => catalogOf([backup(2)], { unreadable: [{ uuid: "u", name: nameOf(day) }] });
+    const unreadable = (day: number) =>
+      catalogOf([backup(2)], { unreadable: [{ uuid: "u", name: nameOf(day), createdMs: timeOf(day) }] });
     for (const choice of [{}, { atMs: timeOf(3) }])
       expect(() => chosen(unreadable(3), choice)).toThrow("cannot be read");
     expect(chosen(unreadable(3), { name: nameOf(2) })).toEqual([2, true]);
@@ -88,8 +89,12 @@ describe("a restore", () => {
   });
 
   test("heeds only the unreadable manifests of later backups of the same guest", () => {
-    expect(chosen(catalogOf([backup(2)], { unreadable: [{ uuid: "u", name: nameOf(2) }] }))).toEqual([2, true]);
-    expect(chosen(catalogOf([backup(2)], { unreadable: [{ uuid: "v", name: nameOf(3) }] }))).toEqual([2, true]);
+    expect(
+      chosen(catalogOf([backup(2)], { unreadable: [{ uuid: "u", name: nameOf(2), createdMs: timeOf(2) }] })),
+    ).toEqual([2, true]);
+    expect(
+      chosen(catalogOf([backup(2)], { unreadable: [{ uuid: "v", name: nameOf(3), createdMs: timeOf(3) }] })),
+    ).toEqual([2, true]);
   });
 });
 

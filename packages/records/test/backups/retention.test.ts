@@ -55,7 +55,7 @@ describe("retention", () => {
   });
 
   test("leaves a guest alone whose chain may be hidden by an unreadable manifest", () => {
-    const unreadable = [{ uuid: "u", name: nameOf(7) }];
+    const unreadable = [{ uuid: "u", name: nameOf(7), createdMs: timeOf(7) }];
     expect(expired([...chain(1, 3), ...chain(4, 6)], 6, 0, { unreadable })).toEqual([]);
   });
 
@@ -72,6 +72,8 @@ describe("retention", () => {
     expect([at([backup(1), backup(3)], timeOf(3) - 1), at([backup(1), backup(3)], timeOf(3))]).toEqual([0, 1]);
     const unfinished = [{ uuid: "u", name: nameOf(1), modifiedMs: timeOf(1) }];
     expect([at([], timeOf(2), { unfinished }), at([], timeOf(2) + 1, { unfinished })]).toEqual([0, 1]);
-    expect(at([], timeOf(9), { unfinished, unreadable: [{ uuid: "u", name: nameOf(2) }] })).toBe(0);
+    expect(at([], timeOf(9), { unfinished, unreadable: [{ uuid: "u", name: nameOf(2), createdMs: timeOf(2) }] })).toBe(
+      0,
+    );
   });
 });

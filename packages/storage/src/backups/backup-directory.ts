@@ -141,7 +141,11 @@ export class BackupDirectory {
       [...stamps].filter(([path]) => path.endsWith(".json") && !path.endsWith(deletionMark)),
       uuid === undefined,
     );
-    const [backups, unreadable, unfinished]: [Backup[], Folder[], Catalog["unfinished"][number][]] = [[], [], []];
+    const [backups, unreadable, unfinished]: [
+      Backup[],
+      Catalog["unreadable"][number][],
+      Catalog["unfinished"][number][],
+    ] = [[], [], []];
     for (const [path, line] of stamps) {
       const [own = "", name = "", file] = path.split("/");
       if (file !== undefined || !folderName.test(name)) continue;
@@ -149,7 +153,7 @@ export class BackupDirectory {
       const manifest = this.#parsed.get(stamp ?? "") as Manifest | undefined;
       const check = this.#parsed.get(stamps.get(`${path}/check.json`) ?? "") as BackupCheck | undefined;
       if (stamp === undefined) unfinished.push({ ...folder, modifiedMs: 1_000 * Number(line.split(" ")[1]) });
-      else if (manifest?.uuid !== own) unreadable.push(folder);
+      else if (manifest?.uuid !== own) unreadable.push({ ...folder, createdMs: timeIn(name) });
       else
         backups.push({
           ...manifest,
@@ -297,4 +301,8 @@ function parsed(text: string): unknown {
   } catch {
     return undefined;
   }
+}
+
+function timeIn(name: string): number {
+  return Date.parse(name.replace(/^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\d)Z.*/, "$1-$2-$3:$4:$5Z"));
 }
