@@ -104,6 +104,7 @@ test("a deletion deletes the restored disk, and names the former and the detache
   await backups.berth("start wiki");
   await backups.berth("stop wiki --yes");
   await backups.berth("restore wiki --yes");
+  await expect.poll(() => backups.images("wiki"), soon).not.toContain(restored);
   const [unopened] = await backups.images("wiki");
   const output = await backups.berth("delete wiki --disks --yes");
   const kept = [`${nasPath}/wiki.qcow2`, restored, detached];

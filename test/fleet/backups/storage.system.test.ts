@@ -95,9 +95,12 @@ test("no command and no policy makes a backup's file a disk, a medium or a base 
 });
 
 test("a deletion keeps a backup's file that its guest has had as a disk", async () => {
-  await backups.site.sh(`cp -r ${point} carried; chmod -R a+rX carried`);
-  const image = `${(await lastOf("db")).replace(point, `${nasPath}/carried`)}/vda.qcow2`;
+  const source = `${await lastOf("db")}/vda.qcow2`;
+  const image = source.replace(point, `${nasPath}/carried`);
+  // An import refuses a backup's file, so the rest of the directory arrives after it.
+  await backups.site.sh(`install -D -m 644 ${source} ${image}`);
   await backups.adopt("early", diskXml(image));
+  await backups.site.sh(`cp -rn ${point}/. carried`);
   expect(await backups.berth("delete early --disks --yes")).toContain(
     `${image} is kept, because it belongs to a backup`,
   );
