@@ -15,7 +15,7 @@ marker=$state/drained-by-shutdown
 leave() {
   # systemd also runs this after a crash, when it must not delay the restart.
   [ "$(timeout 5 systemctl is-system-running 2> /dev/null)" = stopping ] || return 0
-  # The agent will not restart, so it must not take a long lease. lib/upgrade-hold.sh searches for this file name.
+  # The agent will not restart, so it must not take a long lease.
   touch "${BERTH_RUN_DIR:-/run/berth}/final-stop"
   # A host that an operator drained stays drained. The indentation of six spaces selects this host's own field.
   if ! "$berth" status -o json 2> /dev/null | grep -q '^ \{6\}"draining": true'; then : > "$marker"; fi

@@ -11,7 +11,7 @@ export interface BackupHost {
   berth(line: string): Promise<string>;
   /** Resolves once Berth reports the guest as running. */
   runs(guest: string): Promise<void>;
-  /** The shell command that runs the manual's backup script, and prints its errors if it fails. */
+  /** The shell command that runs another tool's backup, and prints its errors if it fails. */
   readonly recipe: string;
   /** libvirt's profile then keeps QEMU from merging images. */
   readonly hasAppArmor?: true;

@@ -7,25 +7,21 @@ import { fileURLToPath } from "node:url";
 const checkout = fileURLToPath(new URL("../..", import.meta.url));
 
 export const releases = {
+  /** The benchmark compares with these three. */
   first: "26da7e084d488f104e926d78c9a569aaefce6604",
-  /** The first release with a Debian package, and the last without stops and cordons. */
   firstPackage: "500fbbe4637b3fed58c432c0df14d2ee9e552cd8",
-  /** The last release that keeps stops outside the registers. */
   stopTable: "e1c77372b6880bbfb396d4598777ede59b241098",
-  /** The last release without pinned claims and the standby. */
-  unpinned: "b746111f56cd8c8a4c63302d191b85dd7f1d8396",
   /** The last release in which a change makes every host work on every guest. The benchmark's targets refer to it. */
   beforeChangeCosts: "a6eb01e578941fa4b772313bafa87de0d1cf8928",
-  latest: "a6eb01e578941fa4b772313bafa87de0d1cf8928",
+  /** The newest release that this one refuses. */
+  outdated: "a6eb01e578941fa4b772313bafa87de0d1cf8928",
+  latest: "3eb495c57473ba024e872870d2e01827a605ef75",
 } as const;
 
 const directoryOf = (commit: string) => join(tmpdir(), `berth-released-${commit.slice(0, 10)}-${process.getuid?.()}`);
 
-/** The first release's directory, once `npm run test:setup -- upgrade` has installed it. */
-export const releasedCheckout = directoryOf(releases.first);
-
-export const stopTableCheckout = directoryOf(releases.stopTable);
-
+/** The directories of two releases, once `npm run test:setup -- upgrade` has installed them. */
+export const outdatedCheckout = directoryOf(releases.outdated);
 export const latestCheckout = directoryOf(releases.latest);
 
 export function releasedCommitProblem(): string | undefined {

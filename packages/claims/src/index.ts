@@ -23,7 +23,6 @@ export type { DeadMan } from "./dead-man/dead-man.ts";
 export { collectSteps } from "./formats/collect-messages.ts";
 export { decodeGuestAdvert } from "./formats/guest-adverts.ts";
 export {
-  fitsOneMessage,
   type HoldOrder,
   type HoldSubject,
   holdMaxMs,

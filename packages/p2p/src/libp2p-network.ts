@@ -25,13 +25,13 @@ import type {
 } from "./peer-network.ts";
 import { PeerTally } from "./peer-tally.ts";
 import { type PeerTiming, peerTiming } from "./peer-timing.ts";
-import { isAllowed, isKnownTo, priorityOf, readableBy, splitMessage } from "./schemas/message-rules.ts";
+import { isAllowed, isGossip, isSentDirectly, priorityOf, splitMessage } from "./schemas/message-rules.ts";
 import { encodeFrame, frameBytesMax } from "./schemas/wire-codec.ts";
 import { Inbox } from "./transport/inbox.ts";
 import { createPeerNode, type PeerNode } from "./transport/libp2p-node.ts";
-import { featureOfNotice, isNoticeAllowed, nameOfNotice, noticeFor } from "./transport/notice-parts.ts";
+import { isNoticeAllowed, levelOfNotice, nameOfNotice } from "./transport/notice-parts.ts";
 import type { PeerLinks } from "./transport/peer-links.ts";
-import { ProtocolNames } from "./transport/protocol-names.ts";
+import { oldestLevel, ProtocolNames } from "./transport/protocol-names.ts";
 
 const addressPollMs = 1_000;
 
@@ -214,12 +214,9 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     if (!isAllowed(this.#members.selfRole, message)) return { kind: "dropped", reason: "not-entitled" };
     const link = engine.links.get(host);
     if (link?.hello === undefined) return { kind: "dropped", reason: "not-connected" };
-    if (!isKnownTo(link, message)) return { kind: "dropped", reason: "unsupported" };
+    if (engine.isBelow(host, oldestLevel) && !isGossip(message)) return { kind: "dropped", reason: "unsupported" };
     if (message.kind === "prepare") this.#tally.count("prepares");
-    return this.#sendOver(
-      (bytes, priority) => link.send(bytes, priority),
-      this.#proofs.signed(readableBy(link, message)),
-    );
+    return this.#sendOver((bytes, priority) => link.send(bytes, priority), this.#proofs.signed(message));
   }
 
   broadcast(message: Message): SendOutcome {
@@ -227,8 +224,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     if (engine === undefined) return { kind: "dropped", reason: "not-started" };
     // Otherwise every peer would reject an observer's messages and log a warning once a second.
     if (!isAllowed(this.#members.selfRole, message)) return { kind: "dropped", reason: "not-entitled" };
-    if (isKnownTo({ can: () => false }, message)) return engine.topic.publish(this.#proofs.signed(message));
-    // The topic also reaches older releases, which would reject this kind of message as malformed.
+    if (!isSentDirectly(message)) return engine.topic.publish(this.#proofs.signed(message));
     for (const { member } of this.liveness()) this.send(member.hostId, message);
     return { kind: "queued" };
   }
@@ -337,10 +333,8 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     if (!isNoticeAllowed(member.role, notice)) return { kind: "dropped", reason: "not-entitled" };
     const link = engine.links.get(host);
     if (link?.hello === undefined) return { kind: "dropped", reason: "not-connected" };
-    if (!link.can("notices") || !link.can(featureOfNotice(notice))) return { kind: "dropped", reason: "unsupported" };
-    const known = noticeFor(link, notice);
-    const isQueued = link.sendNotice(known === notice ? text : JSON.stringify(known));
-    return isQueued ? { kind: "queued" } : { kind: "dropped", reason: "backlog" };
+    if (engine.isBelow(host, levelOfNotice(notice))) return { kind: "dropped", reason: "unsupported" };
+    return link.sendNotice(text) ? { kind: "queued" } : { kind: "dropped", reason: "backlog" };
   }
 
   /** Returns the member's role in the current list. A link still has the entry from when it was opened. */

@@ -23,11 +23,12 @@ import type { Member, MemberLiveness, MemberStatus, PeerDown, PeerUp } from "./p
 import type { PeerTally } from "./peer-tally.ts";
 import type { PeerTiming } from "./peer-timing.ts";
 import type { Hello } from "./schemas/frame-schema.ts";
+import { isGossip } from "./schemas/message-rules.ts";
 import { Dialer } from "./transport/dialer.ts";
 import type { PeerNode } from "./transport/libp2p-node.ts";
 import type { PeerLink } from "./transport/peer-link.ts";
 import { PeerLinks } from "./transport/peer-links.ts";
-import { type ProtocolNames, smallPacketsRequest } from "./transport/protocol-names.ts";
+import { oldestLevel, type ProtocolNames, smallPacketsRequest } from "./transport/protocol-names.ts";
 import { guardMs, StreamGuard } from "./transport/stream-guard.ts";
 
 /** After this many consecutive gaps that only pulls filled, a peer's gossip counts as broken despite open streams. */
@@ -108,7 +109,7 @@ export class PeerEngine {
           return allowance.take(bytes, performance.now());
         },
         onArrival: (member, position) => this.#record(member).sequence.receive(position, "gossip"),
-        onMessage: events.onMessage,
+        onMessage: (member, message) => this.#onMessage(member, message),
       },
     );
     const { history } = this.topic;
@@ -178,8 +179,18 @@ export class PeerEngine {
   liveness(): readonly MemberLiveness[] {
     const now = this.#deps.clock.nowMs;
     return [...this.#records.values()].map((record) =>
-      this.#withClones({ member: record.member, state: record.state, silentMs: record.silentMs(now) }),
+      this.#withClones({
+        member: record.member,
+        state: record.usableState,
+        isHeard: record.state === "up",
+        silentMs: record.silentMs(now),
+      }),
     );
+  }
+
+  /** Whether the host's last hello was below this level. */
+  isBelow(host: HostId, level: number): boolean {
+    return (this.#records.get(host)?.level ?? level) < level;
   }
 
   #withClones<Status extends Pick<MemberStatus, "member" | "twins">>(status: Status): Status {
@@ -247,8 +258,10 @@ export class PeerEngine {
         onOpened: (link) => this.#onOpened(link),
         onHello: (link, hello) => this.#onHello(link, hello),
         onActivity: (link) => this.#onFrame(link),
-        onMessage: ({ member }, message) => this.#events.onMessage(member, message),
-        onNotice: ({ member }, notice) => this.#events.onNotice(member, notice),
+        onMessage: ({ member }, message) => this.#onMessage(member, message),
+        onNotice: ({ member }, notice) => {
+          if (!this.isBelow(member.hostId, oldestLevel)) this.#events.onNotice(member, notice);
+        },
         onProbe: (link, probe) => this.#suspicions.onProbe(link, probe, this.#deps.clock.nowMs),
         onProbed: ({ member }, reply) => this.#suspicions.onProbeReply(member.hostId, reply, this.#deps.clock.nowMs),
         onPaths: (link, report) => this.#paths(link.member).onReport(link, report),
@@ -368,7 +381,11 @@ export class PeerEngine {
   #onPulled(member: Member, bytes: Uint8Array): void {
     const batch = this.topic.read(member, bytes);
     if (batch === undefined || this.#record(member).sequence.receive(batch, "pull") !== "new") return;
-    this.#events.onMessage(member, batch.m);
+    this.#onMessage(member, batch.m);
+  }
+
+  #onMessage(member: Member, message: Message): void {
+    if (isGossip(message) || !this.isBelow(member.hostId, oldestLevel)) this.#events.onMessage(member, message);
   }
 
   #pullGaps(record: PeerRecord, now: number): void {

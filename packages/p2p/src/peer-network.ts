@@ -17,7 +17,7 @@ export interface Member {
 /** This host's view of another member. `/v1/snapshot` returns it unchanged, so its field names are fixed. */
 export interface MemberStatus {
   readonly member: Member;
-  /** `up`: seen within the timeout, and votes can be sent. `incompatible`: no common major protocol version. */
+  /** `up`: seen within the timeout, and votes can be sent. `incompatible`: alive, but outdated or of another major. */
   readonly state: "up" | "down" | "incompatible";
   readonly stateAgeMs: number;
   /** Time since the last valid frame directly from the peer, if any. Stalls of this process are not counted. */
@@ -57,7 +57,11 @@ export interface ConnectionBreaks {
   readonly withinMs: number;
 }
 
-export type MemberLiveness = Pick<MemberStatus, "member" | "state" | "twins"> & { readonly silentMs: number };
+export type MemberLiveness = Pick<MemberStatus, "member" | "state" | "twins"> & {
+  /** Whether heartbeats arrive, as they also do from an outdated peer. */
+  readonly isHeard: boolean;
+  readonly silentMs: number;
+};
 
 export interface PeerUp {
   readonly kind: "up";

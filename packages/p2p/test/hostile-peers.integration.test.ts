@@ -28,7 +28,7 @@ async function startAttack(fleet: Fleet, role: "voter" | "observer" = "voter") {
   const stream = await connection.newStream(messages);
   const frames = lpStream(stream);
   await frames.read();
-  const hello = { t: "hello", life: 1, seq: 0, fleet: "test", host: "evil", features: [] };
+  const hello = { t: "hello", life: 1, seq: 0, fleet: "test", host: "evil", features: ["level-6"] };
   return { victim, attacker, key, connection, stream, frames, hello };
 }
 

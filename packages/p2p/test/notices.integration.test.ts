@@ -42,33 +42,6 @@ describe("notices", () => {
     expect(network.sendNotice("h1", number(1))).toEqual({ kind: "queued" });
   });
 
-  it("are not sent to a release without the feature, but are accepted from it", async () => {
-    await using fleet = await startFleet(2, { internals: (index) => (index === 1 ? { features: ["gap-pull"] } : {}) });
-    const received = noticesOf(fleet.host(1));
-    expect(fleet.host(0).network.sendNotice("h1", number(1))).toEqual({ kind: "dropped", reason: "unsupported" });
-    fleet.host(0).network.broadcastNotice(number(2));
-    expect(fleet.host(1).network.sendNotice("h0", number(3))).toEqual({ kind: "queued" });
-    expect(received).toEqual([]);
-  });
-
-  it("about stores lose their stamp only on the way to a release that would reject it", async () => {
-    const features = ["gap-pull", "notices", "probe", "stores"];
-    await using fleet = await startFleet(3, { internals: (index) => (index === 1 ? { features } : {}) });
-    const [older, current] = [noticesOf(fleet.host(1)), noticesOf(fleet.host(2))];
-    const notice = { kind: "stores", stores: [], guests: [] } as const;
-    const stamp = { version: 1, sentMs: 7.5, echoes: [{ host: "h2", sentMs: 3, agoMs: 0.5 }] } as const;
-    fleet.host(0).network.broadcastNotice({ ...notice, stamp });
-    await expect.poll(() => older, soon).toEqual([{ from: "h0", notice }]);
-    await expect.poll(() => current, soon).toEqual([{ from: "h0", notice: { ...notice, stamp } }]);
-  });
-
-  it("with remote commands are not sent to a release that does not support them", async () => {
-    const features = ["gap-pull", "notices", "probe"];
-    await using fleet = await startFleet(2, { internals: (index) => (index === 1 ? { features } : {}) });
-    expect(fleet.host(0).network.sendNotice("h1", drain)).toEqual({ kind: "dropped", reason: "unsupported" });
-    expect(fleet.host(0).network.sendNotice("h1", number(1))).toEqual({ kind: "queued" });
-  });
-
   it("with remote commands are neither sent to observers nor accepted from them", async () => {
     await using fleet = await startFleet(2, { role: (index) => (index === 1 ? "observer" : "voter") });
     const [voter, observer] = [fleet.host(0), fleet.host(1)];

@@ -18,7 +18,7 @@ interface WantedRecord {
   readonly held?: StateVersion;
 }
 
-/** What a release without state records sends in their place. */
+/** Stands in for a state record that could not be sent, such as one above the size limit of notices. */
 interface DefinitionNotice extends Pick<StateRecord, "guest" | "uuid" | "epoch" | "xml"> {
   readonly kind: "definition";
 }

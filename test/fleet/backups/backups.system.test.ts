@@ -138,19 +138,8 @@ test("a backup that hangs yields to a command and to a move, and is repeated on 
   expect(await backups.blocksIn(`${all.at(-1)?.path}/vda.qcow2`)).toBe("1 0 6");
 });
 
-test("a backup that hangs yields to the script of earlier releases", async () => {
-  await backups.berth("stop boot --yes");
-  using hanging = backups.hangCopies();
-  const backup = backups.site.client(backups.site.fleet.host("h3")).run("backup create db");
-  await expect.poll(() => backups.isExported("db"), soon).toBe(true);
-  const script = `${import.meta.dirname}/../../../deploy/examples/backup/backup-guests`;
-  const chain = await backups.onHostOf("db", `mkdir /run/chains; ${script} /run/chains; ls /run/chains/db/current/`);
-  expect(chain).toContain("vda");
-  hanging[Symbol.dispose]();
-  expect(await backup).toMatchObject({ code: 0 });
-});
-
 test("a stopped guest starts during its backup, which then shows the running guest", async () => {
+  await backups.berth("stop boot --yes");
   using hanging = backups.hangCopies();
   const backup = backups.site.client(backups.site.fleet.host("h3")).run("backup create boot");
   await expect.poll(() => backups.onHostOf("boot", "pgrep -c qemu-nbd || true"), soon).toBe("1");

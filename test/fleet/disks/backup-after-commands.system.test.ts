@@ -1,9 +1,9 @@
-import { fileURLToPath } from "node:url";
 import { testBackedUpCommands } from "../../support/backed-up-commands.ts";
+import { backupTool } from "../../support/backup-tool.ts";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { diskSite, soon } from "./site.ts";
 
-const script = fileURLToPath(new URL("../../../deploy/examples/backup/backup-guests", import.meta.url));
+const script = backupTool;
 // The recipe must pass over a guest that has no disk.
 const { sh, run, runs } = diskSite(
   1,

@@ -1,9 +1,10 @@
-/** Runs the manual's backup script, and restores its result after each change. The tests depend on their order. */
-import { fileURLToPath } from "node:url";
+/** Runs another tool's backup, and restores its result after each change. The tests depend on their order. */
+
 import { expect, test } from "vitest";
+import { backupTool } from "../../support/backup-tool.ts";
 import { diskSite, diskXml, soon } from "./site.ts";
 
-const script = `${fileURLToPath(new URL("../../../deploy/examples/backup/backup-guests", import.meta.url))} /run/backup 0`;
+const script = `${backupTool} /run/backup 0`;
 const { sh, run, write, contents, contentsOf, runs } = diskSite(
   1,
   [{ name: "web", devices: diskXml("web.qcow2") }],

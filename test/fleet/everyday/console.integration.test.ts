@@ -142,7 +142,7 @@ it("reports an owner that is unreachable or on an older release, and reattaches 
   await shows("stdout", "web1:~# ");
   await fleet.stopAgent("h1");
   expect(await berth("h3", "console web1")).toEqual(failure(3, "h1 cannot be reached from h3"));
-  const older = productionInternals.features.filter((feature) => feature !== "consoles");
+  const older = productionInternals.features.filter((feature) => !/^(volume-objects|level-)/.test(feature));
   const spy = vi.spyOn(productionInternals, "features", "get").mockReturnValue(older);
   onTestFinished(() => spy.mockRestore());
   await fleet.startAgent("h1");

@@ -4,15 +4,15 @@ import { join } from "node:path";
 import { executionIntervals, executionOverlaps, monotonicMs, readExecutions } from "@berth/drivers/embedded/index";
 import { describe, expect, it } from "vitest";
 import { embeddedHosts, hosts, thisCheckout, waitOptions } from "../../support/embedded-hosts.ts";
-import { latestCheckout, releasedCheckout, stopTableCheckout } from "../../support/released-checkout.ts";
+import { latestCheckout } from "../../support/released-checkout.ts";
 
 const guests = ["web1", "web2", "web3"];
 
 describe.each([
-  { upgraded: "h1", old: latestCheckout, isAway: false },
-  { upgraded: "h1", old: releasedCheckout, isAway: true },
-  { upgraded: "h3", old: stopTableCheckout, isAway: true },
-])("with only $upgraded upgraded (h3 is away: $isAway)", ({ upgraded, old, isAway }) => {
+  { upgraded: "h1", isAway: false },
+  { upgraded: "h1", isAway: true },
+  { upgraded: "h3", isAway: true },
+])("with only $upgraded upgraded (h3 is away: $isAway)", ({ upgraded, isAway }) => {
   const { found, start, stop, berth, guestHosts, allRun, releases, stateDir } = embeddedHosts(guests);
   const read = (host: string, file: string) => {
     const path = join(stateDir(host), file);
@@ -20,7 +20,7 @@ describe.each([
   };
 
   it("h3 learns of its removal, and its guests then run on the other hosts only", async () => {
-    await found(old, "lan");
+    await found(latestCheckout, "lan");
     await stop(upgraded);
     start(upgraded, thisCheckout);
     await allRun();
@@ -35,8 +35,7 @@ describe.each([
     await expect.poll(() => read("h3", "events.jsonl"), waitOptions).toContain("FLEET_REMOVED");
     const elsewhere = () => [...guestHosts("h1")].flatMap(([guest, host]) => (host === "h3" ? [] : guest)).sort();
     await expect.poll(elsewhere, waitOptions).toEqual(guests);
-    // An older host that was connected leaves without confirming, so it stays on the signer's list until that expires.
-    if (isAway) await expect.poll(() => JSON.parse(read("h1", "farewells.json")), waitOptions).toEqual([]);
+    await expect.poll(() => JSON.parse(read("h1", "farewells.json")), waitOptions).toEqual([]);
     const intervals = hosts.flatMap((host) =>
       executionIntervals(host, readExecutions(join(stateDir(host), "embedded.json")).entries),
     );

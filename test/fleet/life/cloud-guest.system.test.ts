@@ -1,6 +1,8 @@
 /** Takes a real cloud-init guest through every command. The tests depend on their order. */
+
 import { copyFileSync, existsSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { installBackupTool } from "../../support/backup-tool.ts";
 import { cloudImage } from "../../support/linux-guest/cloud-image.ts";
 import { patience, Site } from "./site.ts";
 
@@ -11,13 +13,7 @@ const site = new Site();
 const inGuest = (guest: string, command: string) => site.inGuest(guest, command);
 const details = (guest: string) => JSON.parse(site.berth(`describe ${guest} -o json`)).items[0].details;
 const hasImage = (name: string) => existsSync(site.file(`guests/${name}`));
-const backUp = () =>
-  site.hosts.map((host) =>
-    site.on(
-      host,
-      "rm -f /srv/backup/*/last; systemctl start backup-guests || { journalctl -n 60 -u backup-guests; false; }",
-    ),
-  );
+const backUp = () => site.hosts.map((host) => site.on(host, "backup-guests /srv/backup 0"));
 
 beforeAll(async () => {
   await site.open();
@@ -76,14 +72,8 @@ it("attaches a disk, an interface and an ISO image", async () => {
   expect(site.berth("explain web2")).toContain("at the next start: /srv/guests/tools.iso");
 });
 
-it("backs the guest up from the same timer on all hosts", async () => {
-  for (const host of site.hosts)
-    site.on(
-      host,
-      `set -e; cd /usr/lib/berth/current/deploy/examples/backup; install backup-guests /usr/local/sbin/
-      cp backup-guests.* /etc/systemd/system/; ln -s /share/stick /srv/backup
-      systemd-analyze verify backup-guests.timer`,
-    );
+it("lets another tool continue its chain of backups after a move", async () => {
+  for (const host of site.hosts) site.on(host, `${installBackupTool} && ln -s /share/stick /srv/backup`);
   backUp();
   await inGuest("web2", "echo first > note && sync");
   const next = (await site.ownerOf("web2")) === "h1" ? "h2" : "h1";

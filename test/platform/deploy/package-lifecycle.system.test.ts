@@ -27,7 +27,8 @@ beforeAll(async () => {
   otherRelease(first, at("broken"), { version: "0.6.0+3", code: `if (${isAgent}) process.exit(1);` });
   const takesOver = `${isAgent} && process.env.NOTIFY_SOCKET`;
   otherRelease(first, at("faulty"), { version: "0.6.0+4", code: `if (${takesOver}) process.exit(1);` });
-  copyFileSync(packageOf(releases.firstPackage), at("released"));
+  copyFileSync(packageOf(releases.latest), at("released"));
+  copyFileSync(packageOf(releases.outdated), at("outdated"));
   writeFileSync(join(host.share, "ticking.rom"), tickingRom("qemu"));
   writeFileSync(join(host.share, "promises.cf"), policy);
   writeFileSync(join(host.share, "stray.xml"), guestXml("stray"));
@@ -135,19 +136,6 @@ describe("the Debian package on a host with systemd and running guests", () => {
     await expect.poll(leaseSeconds, waitOptions).toBeLessThanOrEqual(leaseOfProfile);
   }, 400_000);
 
-  it("sets a hold while upgrading from an agent that does not extend its lease, and ends only that hold", async () => {
-    const asReleased = `sed -i /final-stop/d /usr/lib/berth/current/deploy/host-shutdown.sh
-      echo 'restart_grace: 0' > /etc/berth/conf.d/grace.yaml; systemctl restart berth-agent; rm /etc/berth/conf.d/grace.yaml`;
-    host.must(asReleased);
-    host.must("berth hold guest/web1 --for 1h");
-    await withSlowStart(() =>
-      undisturbed(() => expect(host.must("dpkg -i /share/second.deb")).toContain("holding fleet during the restart")),
-    );
-    expect(host.must("berth hold -o name")).toBe("guest/web1\n");
-    expect(leaseSeconds()).toBeLessThanOrEqual(leaseOfProfile);
-    host.must("berth hold guest/web1 --end");
-  }, 400_000);
-
   it.each(["broken", "faulty"])(
     "keeps the current release if the new one is %s, and reports that",
     async (name) => {
@@ -174,24 +162,32 @@ describe("the Debian package on a host with systemd and running guests", () => {
     expect(release()).not.toBe(second);
   }, 300_000);
 
-  it("returns to release 0.2.0+500fbbe after a failed upgrade and on request, and warns of a cordon", async () => {
-    const [released, back] = [/^0\.2\.0\+500fbbe/, "/usr/lib/berth/current/deploy/set-up.sh back"];
+  it("returns to the previous release after a failed upgrade and on request", async () => {
+    const [released, back] = [/^0\.5\.0\+/, "/usr/lib/berth/current/deploy/set-up.sh back"];
     await undisturbed(() => {
-      expect(host.must("dpkg -i --force-downgrade /share/released.deb")).not.toContain("ignores stops");
+      host.must("dpkg -i --force-downgrade /share/released.deb");
       expect(host.run("dpkg -i /share/faulty.deb").output).toContain("was rolled back");
     });
     expect(release()).toMatch(released);
     expect(host.must("systemctl is-active berth-agent berth-dead-man")).toBe("active\nactive\n");
 
     await undisturbed(() => host.must("dpkg -i /share/second.deb"));
-    await expect.poll(() => host.run("berth cordon --anyway").status, waitOptions).toBe(0);
-    await undisturbed(() => expect(host.must(back)).toMatch(/ignores stops and cordons[\s\S]*is now active/));
+    await undisturbed(() => expect(host.must(back)).toContain("is now active"));
     expect(release()).toMatch(released);
-    expect(host.must("berth get guests")).toMatch(/web1 +h1 +running/);
-
+    await expect.poll(() => host.run("berth get guests").output, waitOptions).toMatch(/web1 +h1 +running/);
     await undisturbed(() => host.must(back));
-    await expect.poll(() => host.run("berth uncordon").status, waitOptions).toBe(0);
   }, 600_000);
+
+  it("stays active if the package of release 0.4.0 is installed", async () => {
+    const before = release();
+    await undisturbed(() => {
+      const { status, output } = host.run("dpkg -i --force-downgrade /share/outdated.deb");
+      expect(output).toMatch(/release 0\.4\.0 cannot follow this one[\s\S]*nothing was changed/);
+      expect(status).toBe(1);
+    });
+    expect(release()).toBe(before);
+    host.must("dpkg -i /share/second.deb; ! ls /etc/berth/conf.d/00-*");
+  }, 300_000);
 
   it("refuses removal while it owns guests; after the last host leaves its fleet, guests keep running without Berth", async () => {
     const refused = host.run("dpkg -r berth");
@@ -215,5 +211,15 @@ describe("the Debian package on a host with systemd and running guests", () => {
     expect(host.must("virsh list --name")).toBe("stray\n\n");
     expect(host.must("dpkg -P berth")).toContain("removing /var/lib/berth");
     expect(host.must("ls -d /etc/berth /var/lib/berth /run/berth /usr/lib/berth 2> /dev/null || true")).toBe("");
+  }, 300_000);
+
+  it("is not installed over release 0.4.0, but after 0.5.0", () => {
+    host.must("dpkg -i /share/outdated.deb");
+    const { status, output } = host.run("dpkg -i /share/first.deb");
+    expect(output).toMatch(/this host has release 0\.4\.0.*nothing was changed\n +Install release 0\.5\.0/);
+    expect(status).toBe(1);
+    expect(host.must("dpkg -l berth")).toMatch(/^ii +berth +0\.4\.0/m);
+    host.must("dpkg -i /share/released.deb && dpkg -i /share/first.deb");
+    expect(release()).toMatch(/^0\.6\.0/);
   }, 300_000);
 });

@@ -1,4 +1,4 @@
-/** Upgrades a fleet host by host from the package of an earlier release, and takes it back, with stock settings. */
+/** Upgrades a fleet host by host from the package of the previous release, and takes it back, with stock settings. */
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
@@ -16,13 +16,7 @@ const disk = "/srv/guests/db1.qcow2";
 const packages = { earlier: "/share/earlier.deb", current: "/root/berth_*.deb" };
 const waitOptions = { timeout: 300_000, interval: 1_000 };
 
-describe.each([
-  { name: "a6eb01e", commit: releases.latest, hasStops: true, upgradedFirst: ["h1"] },
-  { name: "b746111", commit: releases.unpinned, hasStops: true, upgradedFirst: ["h1"] },
-  { name: "e1c7737", commit: releases.stopTable, hasStops: true, upgradedFirst: ["h1"] },
-  // This release keeps no firmware state, so only its witness can take part in the failover of a UEFI guest.
-  { name: "500fbbe", commit: releases.firstPackage, hasStops: false, upgradedFirst: ["h1", "h2"] },
-])("a fleet of release $name", ({ name, commit, hasStops, upgradedFirst }) => {
+describe("a fleet of the previous release", () => {
   const machines = new MachineRoom();
   const boots: (string | undefined)[] = [];
   let label = "";
@@ -65,9 +59,9 @@ describe.each([
     for (const host of targets) {
       const pauses = pausesOn(owner);
       on(host, `dpkg -i --force-downgrade ${packages[release]}`);
-      expect(on(host, "berth --version").includes(name)).toBe(release === "earlier");
+      expect(on(host, "berth --version").includes(releases.latest.slice(0, 7))).toBe(release === "earlier");
       await untilAllVote();
-      expect([await writesOn(owner), pausesOn(owner), copiesOfWeb()]).toEqual([boots.at(-1), pauses, hasStops ? 0 : 1]);
+      expect([await writesOn(owner), pausesOn(owner), copiesOfWeb()]).toEqual([boots.at(-1), pauses, 0]);
     }
   }
 
@@ -77,7 +71,7 @@ describe.each([
     // The shared directory stands in for NFS, where libvirt cannot count a disk's users in extended attributes.
     for (const host of hosts)
       on(host, "echo 'remember_owner = 0' >> /etc/libvirt/qemu.conf; systemctl restart libvirtd");
-    copyFileSync(packageOf(commit), shared("earlier.deb"));
+    copyFileSync(packageOf(releases.latest), shared("earlier.deb"));
     copyFileSync(linuxGuestImage(), shared("guests/db1.qcow2"));
     const options = ["--tpm emulator,model=tpm-crb,backend.version=2.0"];
     on("h1", virtInstallCommand({ name: "db1", disk, firmware: "uefi", options }));
@@ -96,7 +90,7 @@ describe.each([
 
   afterAll(() => machines.close());
 
-  it("adopts the guests, and stops one if the release can", async () => {
+  it("adopts the guests, and stops one", async () => {
     boots.push(await writesOn("h1"));
     changeFirmwareOn("h1", "before the upgrade");
     on("h1", "berth import --all --host any > /root/site.cf");
@@ -106,11 +100,11 @@ describe.each([
     await untilAllVote();
     on("h1", "berth policy push /root/site.cf --wait");
     for (const guest of ["db1", "web1"]) await eventually("h1", `berth events | grep 'CLAIMED.*${guest}'`);
-    if (hasStops) await eventually("h1", "berth stop web1");
-    await expect.poll(() => copiesOfWeb(), waitOptions).toBe(hasStops ? 0 : 1);
+    await eventually("h1", "berth stop web1");
+    await expect.poll(() => copiesOfWeb(), waitOptions).toBe(0);
   });
 
-  it(`upgrades ${upgradedFirst.join(" and ")}`, () => install("current", upgradedFirst, "h1"));
+  it("upgrades the guest's host", () => install("current", ["h1"], "h1"));
 
   it("fails over with the firmware state while the releases are mixed", async () => {
     changeFirmwareOn("h1", "while mixed");
@@ -119,43 +113,25 @@ describe.each([
       .toEqual(["nvram", "tpm"]);
     await machines.powerCut("h1");
     await expectBootOn("h2");
-    expect(copiesOfWeb(["h2"])).toBe(hasStops ? 0 : 1);
+    expect(copiesOfWeb(["h2"])).toBe(0);
     changeFirmwareOn("h2", "after the failover");
     await machines.powerOn("h1");
     await untilAllVote();
   });
 
   it("upgrades the other members, and then migrates live", async () => {
-    await install(
-      "current",
-      members.filter((host) => !upgradedFirst.includes(host)),
-      "h2",
-    );
+    await install("current", ["h2", "nas"], "h2");
     await eventually("h1", "berth move db1 --to h1 --dry-run | grep -w live");
     on("h1", "berth move db1 --to h1");
     expect(await writesOn("h1")).toBe(boots.at(-1));
   });
-
-  if (name === "b746111")
-    it("refuses both ways back while another host uses run_if_pinned", async () => {
-      const setting = "/etc/berth/conf.d/guests.yaml";
-      on("h2", `echo 'guest_defaults: { on_isolated: run_if_pinned }' > ${setting}; systemctl restart berth-agent`);
-      await eventually("h1", `berth status -o json | grep '"pinned"'`);
-      for (const command of ["/usr/lib/berth/current/deploy/set-up.sh back", `dpkg -i ${packages.earlier}`]) {
-        expect(on("h1", `! ${command} 2>&1`)).toContain("does not know pinned claims");
-        expect(on("h1", "berth --version")).not.toContain(name);
-      }
-      on("h2", `rm ${setting}; systemctl restart berth-agent`);
-      await install("current", ["h1"], "h1");
-      for (const host of members) await eventually(host, `! berth status -o json | grep '"pinned"'`);
-    });
 
   it("goes back host by host", () => install("earlier", members, "h1"));
 
   it("then restarts the guest from its newest state, and lifts the stop", async () => {
     on("h1", "virsh shutdown db1");
     await expectBootOn("h1");
-    if (hasStops) await eventually("h2", "berth start web1");
+    await eventually("h2", "berth start web1");
     await expect.poll(() => copiesOfWeb(), waitOptions).toBe(1);
   });
 

@@ -17,7 +17,6 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { beforeEach, describe, expect, it } from "vitest";
-import { newJob } from "../../../packages/agent/src/jobs/engine/job-schema.ts";
 import { testDirectory } from "../../support/test-directory.ts";
 
 const checkout = fileURLToPath(new URL("../../..", import.meta.url)).replace(/\/$/, "");
@@ -107,39 +106,32 @@ describe("deploy/set-up.sh", () => {
     expect(readlinkSync(join(root, releases, "previous"))).toBe(second);
   });
 
-  it("refuses both ways back to release 0.3.0 while run_if_pinned is in use, or a job is unfinished", () => {
+  it("refuses both ways back to release 0.4.0", () => {
     setUp();
-    const [first, older] = [readlinkSync(join(root, releases, "current")), "0.3.0-00000000"];
+    const [first, older] = [readlinkSync(join(root, releases, "current")), "0.4.0+a6eb01e578-00000000"];
     cpSync(join(root, releases, first), join(root, releases, older), { recursive: true });
     symlinkSync(older, join(root, releases, "previous"));
-    const guard = "/etc/berth/conf.d/00-pinned-claims.yaml";
-    write("/etc/berth/policy/site.cf", 'meta => { "on_isolated=run_if_pinned" };\n');
-    expect(setUp({}, "back")).toMatchObject({
-      status: 1,
-      output: expect.stringContaining("does not know pinned claims"),
-    });
+    expect(setUp({}, "back")).toMatchObject({ status: 1, output: expect.stringContaining("0.4.0 cannot follow") });
     expect(readlinkSync(join(root, releases, "current"))).toBe(first);
-    setUp({}, "before-version", "0.3.0");
-    expect(read(guard)).toContain("refuse_downgrade: true");
-    write("/etc/berth/policy/site.cf", "# run_if_pinned is no longer used.\n");
-    const job = newJob({ id: "a", guests: ["db"], steps: [], command: "", operator: "", origin: "", afterPolicy: 0 });
-    write("/var/lib/berth/jobs/a.json", JSON.stringify({ job }));
-    expect(setUp({ BERTH_JOB_WAIT: "1" }, "back")).toMatchObject({
-      status: 1,
-      output: expect.stringMatching(/waiting for unfinished jobs.*does not know jobs/s),
-    });
-    setUp({ BERTH_JOB_WAIT: "0" }, "before-version", "0.3.0");
-    expect(read(guard)).toContain("refuse_downgrade: true");
-    write("/var/lib/berth/jobs/a.json", JSON.stringify({ job: { ...job, phase: "done" } }));
-    const record = (off: string) =>
-      JSON.stringify({
-        xml: `<source name='vms/berth-db-vda-0123abcd'/><!--berth-state 1 ${JSON.stringify({ off })}-->`,
-      });
-    write("/var/lib/berth/definitions/db.definition", record("stopped"));
-    expect(setUp({}, "back")).toMatchObject({ status: 1, output: expect.stringContaining("does not know pools") });
-    write("/var/lib/berth/definitions/db.definition", record("deleted"));
-    expect(setUp({}, "back").status).toBe(0);
+
+    const guard = "/etc/berth/conf.d/00-refused-release.yaml";
+    setUp({}, "before-version", "0.5.0+2026.abc");
     expect(filesBelow(root)).not.toContain(guard);
+    setUp({}, "before-version", "0.4.0+2026.abc");
+    expect(read(guard)).toContain("refuse_outdated_release: true");
+    expect(setUp().status).toBe(0);
+    expect(filesBelow(root)).not.toContain(guard);
+  });
+
+  it.each([
+    ["0.4.0", () => symlinkSync("0.4.0+a6eb01e578-00000000", join(root, releases, "current"))],
+    ["0.1.0", () => writeFileSync(join(root, "usr/local/bin/berth"), "#!/bin/sh\necho 0.1.0\n", { mode: 0o755 })],
+  ])("changes nothing on a host with release %s", (version, install) => {
+    for (const directory of [releases, "/usr/local/bin"]) mkdirSync(join(root, directory), { recursive: true });
+    install();
+    const before = readdirSync(root, { recursive: true });
+    expect(setUp()).toMatchObject({ status: 3, output: expect.stringContaining(`this host has release ${version},`) });
+    expect(readdirSync(root, { recursive: true })).toEqual(before);
   });
 
   it("uninstalls its own files and keeps configuration, policy and state", () => {

@@ -1,9 +1,11 @@
 /**
- * The commands for guests and the manual's backup recipe, on stock Debian with AppArmor enforcing. To run only this
+ * The commands for guests and another tool's backups, on stock Debian with AppArmor enforcing. To run only this
  * file: `npm run test:extended -- vm guest-commands`.
  */
+
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { testBackedUpCommands } from "../../support/backed-up-commands.ts";
+import { installBackupTool } from "../../support/backup-tool.ts";
 import { Lab } from "./lab.ts";
 import type { Machine } from "./machine.ts";
 
@@ -31,9 +33,7 @@ beforeAll(async () => {
     dpkg -i /var/tmp/berth.deb
     printf 'volume_dir: /srv/guests\\nshutdown_timeout: 1\\n' > /etc/berth/conf.d/test.yaml
     berth fleet init --profile wan
-    cd /usr/lib/berth/current/deploy/examples/backup
-    install backup-guests /usr/local/sbin/
-    cp backup-guests.* /etc/systemd/system/`);
+    ${installBackupTool}`);
 }, hourMs);
 
 afterAll(() => lab?.close(), 30_000);
@@ -46,8 +46,7 @@ testBackedUpCommands(
     sh,
     berth: (line) => sh(`berth ${line}`),
     runs,
-    recipe: `systemctl start backup-guests || {
-    journalctl --sync; journalctl -o cat _SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID backup-guests); false; }`,
+    recipe: "backup-guests /srv/backup 0",
     hasAppArmor: true,
     backupDirectory: "/srv/backup",
     volumeDirectory: "/srv/guests",

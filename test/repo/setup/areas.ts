@@ -94,12 +94,7 @@ export const areas: Readonly<Record<string, Area>> = {
     gate: ["test/fleet/migration/live-move.system.test.ts", ...failures("readiness")],
   },
   "guest commands": {
-    sources: [
-      ...inAgent("operations", "jobs"),
-      ...inPackages("records"),
-      "packages/cli/src/guests/",
-      "deploy/examples/backup/",
-    ],
+    sources: [...inAgent("operations", "jobs"), ...inPackages("records"), "packages/cli/src/guests/"],
     suites: ["copies", "disks", "tasks", "interruptions", "life", "everyday", "vm"],
     gate: [
       "test/fleet/disks/{backup,commands,dissolve,failover,half-copies,interruptions,removed-host,reused-names,volumes}.system.test.ts",

@@ -22,11 +22,10 @@ import {
   buildReleasedPackage,
   installReleasedCheckout,
   latestCheckout,
+  outdatedCheckout,
   packageOf,
-  releasedCheckout,
   releasedCommitProblem,
   releases,
-  stopTableCheckout,
 } from "../../support/released-checkout.ts";
 import { systemdHostProblem } from "../../support/systemd-host.ts";
 
@@ -117,10 +116,6 @@ const table = {
     },
     download: { path: () => firewallPackages, fetch: downloadFirewallPackages },
   },
-  "first-release": {
-    obstacle: releasedCommitProblem,
-    download: { path: () => releasedCheckout, fetch: () => void installReleasedCheckout() },
-  },
   "life-packages": {
     packages: {
       "cockpit-ws": "/usr/lib/cockpit/cockpit-ws",
@@ -135,17 +130,15 @@ const table = {
     packages: { dbus: "/usr/bin/dbus-daemon" },
     download: { path: () => sitePackages, fetch: downloadSitePackages },
   },
-  "stop-table-release": {
+  "outdated-release": {
     obstacle: releasedCommitProblem,
-    download: { path: () => stopTableCheckout, fetch: () => void installReleasedCheckout(releases.stopTable) },
+    download: { path: () => outdatedCheckout, fetch: () => void installReleasedCheckout(releases.outdated) },
   },
   "latest-release": {
     obstacle: releasedCommitProblem,
     download: { path: () => latestCheckout, fetch: () => void installReleasedCheckout(releases.latest) },
   },
-  "first-package": releasedPackage(releases.firstPackage),
-  "stop-table-package": releasedPackage(releases.stopTable),
-  "unpinned-package": releasedPackage(releases.unpinned),
+  "outdated-package": releasedPackage(releases.outdated),
   "latest-package": releasedPackage(releases.latest),
   fuse: {
     obstacle: () => (existsSync("/dev/fuse") ? undefined : "there is no /dev/fuse"),

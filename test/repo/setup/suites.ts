@@ -76,11 +76,11 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   },
   differential: {
     description: "360 random and all short storage sequences, on a fleet and on plain libvirt",
-    files: ["test/differential/{fresh-sequences,reported-differences,upgraded-records}.system.test.ts"],
-    needs: ["libvirt", "virtinst", "stop-table-release"],
+    files: ["test/differential/{fresh-sequences,reported-differences}.system.test.ts"],
+    needs: ["libvirt", "virtinst"],
   },
   disks: {
-    description: "every command that can delete data, and the backup recipe, judged by the contents of the disks",
+    description: "every command that can delete data, and another tool's backups, judged by the contents of the disks",
     files: [
       "test/fleet/disks/{backup,commands,dissolve,failover,half-copies,interruptions,reused-names,volumes}.system.test.ts",
     ],
@@ -180,7 +180,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
       "test/platform/deploy/package-upgrade.system.test.ts",
       "test/platform/deploy/shutdown-order.system.test.ts",
     ],
-    needs: ["libvirt", "systemd-host", "first-package", "latest-package"],
+    needs: ["libvirt", "systemd-host", "outdated-package", "latest-package"],
   },
   placement: {
     description: "holds, crashes, memory shortage, broken hosts, and each verdict beside a real start and migration",
@@ -190,21 +190,13 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   pools: {
     description: "every command on pools of NFS, Ceph and DRBD, and new guests in a shared thin pool",
     files: ["test/storage/pools/*.test.ts"],
-    needs: ["libvirt", "ceph", "virtnbdbackup", "storage-lab", "systemd-host", "latest-package"],
+    needs: ["libvirt", "ceph", "virtnbdbackup", "storage-lab", "systemd-host", "latest-package", "outdated-package"],
   },
   releases: {
     description:
-      "a rolling upgrade from the packages of releases 0.2.0 to 0.4.0 and back, with a UEFI guest and a failover",
+      "a rolling upgrade from the package of the previous release and back, with a UEFI guest and a failover",
     files: ["test/platform/deploy/release-upgrade.system.test.ts", "test/fleet/operations/mixed-*.system.test.ts"],
-    needs: [
-      "libvirt",
-      "systemd-host",
-      "linux-guest",
-      "first-package",
-      "latest-package",
-      "stop-table-package",
-      "unpinned-package",
-    ],
+    needs: ["libvirt", "systemd-host", "linux-guest", "latest-package"],
   },
   seeds: {
     description: "the simulator on 2,300 more seeds",
@@ -242,9 +234,10 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     needs: ["libvirt", "systemd-host", "linux-guest"],
   },
   upgrade: {
-    description: "a host-by-host upgrade from the first release, one with stops in force, and removals during one",
+    description:
+      "a host-by-host upgrade from the previous release, removals during one, and a host of an older release",
     files: ["test/fleet/failures/mixed-*.integration.test.ts"],
-    needs: ["first-release", "stop-table-release", "latest-release"],
+    needs: ["latest-release", "outdated-release"],
   },
   vm: {
     description: "a whole Debian machine in QEMU, with a watchdog device",

@@ -1,5 +1,6 @@
 /**
- * Upgrades two mirrored servers and their witness from the package of release 0.4.0, under a guest that writes.
+ * Upgrades two mirrored servers and their witness under a guest that writes. Release 0.4.0 creates the volume, and
+ * the fleet then passes through the previous release.
  * @module-tag exclusive
  */
 import { copyFileSync, renameSync } from "node:fs";
@@ -50,7 +51,7 @@ async function prepare(host: Member): Promise<void> {
     `rm -rf /etc/berth; mkdir -p /var/lib/dpkg
     ln -s /etc/systemd/system/berth-{agent.service,agent.path,dead-man.service} /run/units`,
   );
-  await install(host, "released.deb");
+  await install(host, "outdated.deb");
   await machine.writeFile("/etc/berth/conf.d/test.yaml", fleetConfig([]));
   if (host !== "h3") await runLibvirt(machine);
 }
@@ -58,6 +59,7 @@ async function prepare(host: Member): Promise<void> {
 beforeAll(async () => {
   lab = stack.use(await Lab.start());
   copyFileSync(packageOf(releases.latest), join(lab.directory, "released.deb"));
+  copyFileSync(packageOf(releases.outdated), join(lab.directory, "outdated.deb"));
   renameSync(buildDebianPackage(lab.directory), join(lab.directory, "current.deb"));
   const guest = stack.use(new WritingGuest(join(lab.directory, "guest"), "qemu"));
   bed = { guest, readDisk: (owner) => readGuestDisk(machines[owner]) };
@@ -91,13 +93,13 @@ it("the guest keeps writing through each host's upgrade, and its volume is adopt
   const history = () =>
     on("h1", "cat /run/lifecycle; virsh domid db; virsh domblklist db; dmesg | grep -c 'drbd.* -> '");
   const [before, first] = [await history(), bed.guest.acknowledged.length];
-  for (const host of ["h2", "h3", "h1"] as const) {
-    expect(await activeRelease(host)).toContain(release);
-    await install(host, "current.deb");
-    expect(await activeRelease(host)).not.toContain(release);
-    await eventually("h1", "berth status | grep '3 of 3 voters'");
-    await nextWrite(bed, "h1");
-  }
+  for (const file of ["released.deb", "current.deb"])
+    for (const host of ["h2", "h3", "h1"] as const) {
+      await install(host, file);
+      expect((await activeRelease(host)).includes(release)).toBe(file === "released.deb");
+      await eventually("h1", "berth status | grep '3 of 3 voters'");
+      await nextWrite(bed, "h1");
+    }
   const tagged = [volume, `${volume}-meta`].map((name) => `${name} +\\S*berth-mark-1=\\S+`).join("\\s+");
   for (const host of hostNames) await expect.poll(() => tagsOn(host), soon).toMatch(new RegExp(`^${tagged}$`));
   expect(await on("h1", "berth pool volumes main")).toMatch(new RegExp(`${volume} .*this-fleet`));

@@ -1,7 +1,9 @@
 /** Follows docs/pools.md for Ceph, with the package and its units. The other pools' tests follow their own sections. */
+
 import { shellWord } from "@berth/model";
 import { afterAll, expect, it, vi } from "vitest";
 import { simulateWatchdogs } from "../../manual/shop.ts";
+import { installBackupTool } from "../../support/backup-tool.ts";
 import { MachineRoom } from "../../support/transcript/machine-room.ts";
 import { Replay } from "../../support/transcript/replay.ts";
 import { startCeph } from "../ceph-cluster.ts";
@@ -60,10 +62,7 @@ it("an imported guest moves into the pool, reverts to a snapshot, and is restore
   machines.startGuest("h1", "old");
   await soon("h1", "berth import old --host h1 --push");
   on("h1", "berth set old --pool main");
-  on(
-    "h1",
-    "berth snapshot create old one && mkdir backup && /usr/lib/berth/current/deploy/examples/backup/backup-guests backup",
-  );
+  on("h1", `${installBackupTool} && berth snapshot create old one && mkdir backup && backup-guests backup`);
   expect(on("h1", "berth stop old 2>&1")).toContain("by force, without a clean shutdown: old.");
   const image = `rbd:vms/$(rbd -c ${conf} ls vms | grep old-vda):mon_host=192.0.2.3:id=libvirt:keyfile=/media/stick/libvirt.key`;
   for (const restore of [

@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import { agentClient } from "@berth/agent/api/client";
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from "vitest";
+import { backupTool } from "../../support/backup-tool.ts";
 import { checkData, diagnose, liveMigration, nextWrite, powerCut, settle, until } from "../scenarios/scenarios.ts";
 import type { Testbed } from "../scenarios/testbed.ts";
 import type { Host } from "../scenarios/writing-guest.ts";
@@ -24,8 +25,6 @@ export interface PoolKind {
   readonly format: "raw" | "qcow2";
   readonly hasSnapshots: boolean;
 }
-
-const backupScript = join(import.meta.dirname, "../../../deploy/examples/backup/backup-guests");
 
 export function poolContract(
   kind: PoolKind,
@@ -142,7 +141,7 @@ export function poolContract(
   });
 
   it("restores the recipe's backup, and reverts to a snapshot where it has them", async () => {
-    await bed.sh("h1", `mkdir /run/backup; ${backupScript} /run/backup`);
+    await bed.sh("h1", `mkdir /run/backup; ${backupTool} /run/backup`);
     await write("3 2M 1M");
     if (kind.hasSnapshots) await berth("snapshot create web one");
     else expect(await refused("snapshot create web one")).toContain("not a file");

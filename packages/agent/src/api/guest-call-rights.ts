@@ -11,8 +11,6 @@ const none = () => undefined;
 
 const reasons: { readonly [Call in GuestCall]: (request: CallRequest<Call>) => string | undefined } = {
   planTask: forTask,
-  startTask: forTask,
-  followTask: none,
   snapshots: none,
   exportGuest: none,
   guestDetails: none,

@@ -1,10 +1,11 @@
+import { oldestLevel } from "@berth/p2p/transport/protocol-names";
 import { AgentError } from "@berth/runtime/agent-error";
 import { backupPlanKey } from "@berth/runtime/config/backup-plan";
 import { type FleetSetting, fleetSettingSchema, fleetValues } from "@berth/runtime/config/fleet-settings";
 import * as z from "zod";
-import { requireUpgraded } from "../jobs/commands/pools.ts";
 import { authoriseCallTo } from "../operations/check-request.ts";
-import { refuseExistingPool, requireSettingsSupport, requireUsablePool } from "../operations/setting-checks.ts";
+import { requireLevel } from "../operations/member-checks.ts";
+import { refuseExistingPool, requireUsablePool } from "../operations/setting-checks.ts";
 import { envelope } from "../status/items/envelope.ts";
 import { poolItems } from "../status/views/pools.ts";
 import { RefusedRequest } from "./api-failure.ts";
@@ -82,11 +83,8 @@ function checkPool(context: RouteContext, setting: FleetSetting) {
 
 async function checkSetting(context: RouteContext, setting: FleetSetting, anyway: boolean) {
   const { agent } = context;
-  requireSettingsSupport(agent.snapshot());
-  if (setting.key === backupPlanKey && setting.value !== "null") {
-    await requireUpgraded("`berth backup setup`", { snapshot: async () => agent.snapshot() }, "", "backups");
-    return agent.backups?.check(setting, anyway);
-  }
+  requireLevel(oldestLevel, "a change of the fleet's settings", agent.snapshot());
+  if (setting.key === backupPlanKey && setting.value !== "null") return agent.backups?.check(setting, anyway);
   const name = /^pools\.(.*)/s.exec(setting.key)?.[1];
   if (name === undefined || setting.value === "null") return;
   refuseExistingPool(name, poolItems(agent.snapshot()));

@@ -1,7 +1,6 @@
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import { connect } from "node:net";
 import { AgentError, type AgentErrorCode, conditionOf } from "@berth/runtime/agent-error";
-import { legacyErrorCondition } from "../core/legacy-text.ts";
 
 export interface SocketTarget {
   readonly socketPath: string;
@@ -158,7 +157,7 @@ function refusal(status: number, text: string, { socketPath }: SocketTarget): Ag
   const body = parseErrorBody(text);
   const code = preservedCodes.find((candidate) => candidate === body?.code) ?? codes[status] ?? "OPERATION_FAILED";
   const message = body?.message ?? `the agent at ${socketPath} responded with status ${status}`;
-  const condition = conditionOf(body) ?? legacyErrorCondition(message);
+  const condition = conditionOf(body);
   return new AgentError(code, message, { condition, ...(body?.remedy !== undefined && { remedy: body.remedy }) });
 }
 

@@ -26,7 +26,7 @@ export async function prepareRestart(services: Services): Promise<void> {
   const { protocol, ownership, store } = services;
   const powersOff = ownership.standing().shutdown?.isPoweringOff === true;
   const forMs = Math.round(graceMs(services, powersOff));
-  if (forMs === 0 || !votersGrantHolds(services)) return;
+  if (forMs === 0) return;
   protocol.handle({ kind: "operator", command: { kind: "restarting", forMs, powersOff, stamp: Date.now() } });
   const untilMs = performance.now() + Math.min(waitMs.max, Math.max(waitMs.min, protocol.config.profile.fenceMs));
   while (ownership.standing().preparesRestart && !protocol.ended && performance.now() < untilMs) await delay(pollMs);
@@ -38,14 +38,4 @@ export async function prepareRestart(services: Services): Promise<void> {
 function graceMs({ agent, config }: Services, powersOff: boolean): number {
   if (powersOff) return agent.shutdownGraceSeconds && agent.shutdownGraceSeconds * 1_000 + config.shutdownTimeoutMs;
   return existsSync(finalStopPath(agent.runDir)) ? 0 : agent.restartGraceSeconds * 1_000;
-}
-
-/** Release 0.1.0 does not support long leases, and requests to it would be repeated indefinitely. */
-function votersGrantHolds({ protocol, network }: Services): boolean {
-  const { voters } = protocol.config;
-  const unable = network
-    .members()
-    .filter(({ state, features }) => state === "up" && !features.includes("holds"))
-    .filter(({ member }) => voters.some(({ host }) => host === member.hostId));
-  return unable.length * 2 < voters.length;
 }

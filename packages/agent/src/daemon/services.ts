@@ -225,7 +225,6 @@ function withFleet(base: ReturnType<typeof withState>) {
     config: () => protocol.config,
     isHeld: () => ownership.standing().holds?.orders[0] !== undefined,
     standbys: () => ownership.standing().standbysWithGuests ?? [],
-    usesPins: () => ownership.standing().usesPins === true,
     operate: (command) => events.emit("internal-command", command),
     onPeersReplaced: () => events.emit("members-changed"),
   });

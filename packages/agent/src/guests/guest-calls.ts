@@ -153,15 +153,9 @@ const taskPlan = z.object({
 });
 
 const image = z.object({ path, shared: z.boolean(), ids: z.array(text).readonly(), inode: text.exactOptional() });
-const job = z.object({ guest, id: text });
 
 export const guestCalls = {
   planTask: [z.object({ guest, task }), taskPlan],
-  startTask: [z.object({ guest, task, operator: text.min(1).max(256) }), taskPlan.extend({ id: text })],
-  followTask: [
-    job.extend({ cancel: z.boolean().optional() }),
-    z.object({ done: z.boolean(), fraction: amount.optional(), failure: text.optional() }),
-  ],
   snapshots: [z.object({ guest }), z.object({ items: z.array(snapshot) })],
   /** The definitions of a guest and its networks. Empty if the host has no such guest. */
   exportGuest: [

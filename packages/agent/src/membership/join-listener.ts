@@ -27,8 +27,6 @@ export interface JoinListenerOptions extends Pick<ServerOptions, "listen" | "rep
   readonly networkKey?: string;
   /** Called once the new list is persisted and before the response: peers need it before the new host dials them. */
   readonly onJoined: (document: MemberDocument) => void;
-  /** @default never */
-  readonly usesPins?: (() => boolean) | undefined;
   /** Wall clock. */
   readonly nowMs?: () => number;
   readonly timeoutMs?: number;
@@ -51,9 +49,7 @@ async function respond(options: JoinListenerOptions, request: JoinRequest, peerI
   let outcome: Awaited<ReturnType<typeof changeMembers>>;
   try {
     // Tokens and list change under one lock, so the second of two hosts with the same token is refused.
-    outcome = await changeMembers(stateDir, nowMs, (body, tokens) =>
-      admit(body, tokens, request, peerId, nowMs, options.usesPins?.()),
-    );
+    outcome = await changeMembers(stateDir, nowMs, (body, tokens) => admit(body, tokens, request, peerId, nowMs));
   } catch (error) {
     report("join-refused", `${request.host} cannot be admitted: ${reasonOf(error)}`);
     return { t: "refused", why: `internal error on the inviting host: ${reasonOf(error)}`.slice(0, 1024) };
@@ -76,14 +72,13 @@ export function admit(
   request: JoinRequest,
   peerId: string,
   nowMs: number,
-  usesPins = false,
 ): { readonly tokens: readonly TokenRecord[]; readonly change: MemberChange } {
   const { host, role, disk, hypervisor, addresses } = request;
   const who = { host, peerId, role };
   const redemption = checkSecret(tokens, request.secret, who, nowMs);
   if (redemption.kind === "refused") return { tokens, change: redemption };
-  if (usesPins && role !== "observer" && /^0\.[0-3]\./.test(request.release)) {
-    const why = `the fleet uses on_isolated=run_if_pinned, and release ${request.release} could start a pinned guest a second time: upgrade ${host} first`;
+  if (/^0\.[0-4]\./.test(request.release)) {
+    const why = `release ${request.release} is too old for this fleet: install release 0.5.0 or later on ${host} first`;
     return { tokens, change: { kind: "refused", why } };
   }
   // Not checked by the schema, so that a host with a valid token learns what is wrong and can try again.

@@ -44,8 +44,6 @@ export interface MembershipManagerDependencies {
   readonly isHeld?: () => boolean;
   /** The hosts whose guests a change of voters would restart. @default none */
   readonly standbys?: () => readonly HostId[];
-  /** Whether the fleet has or wants pinned claims. No older release may join meanwhile. @default never */
-  readonly usesPins?: () => boolean;
   /** Called once the peer network has a new list, and thus accepts nothing more from former keys. */
   readonly onPeersReplaced?: () => void;
   readonly log: Pick<AgentLog, "info" | "warn" | "error">;
@@ -85,7 +83,6 @@ export class MembershipManager implements Service {
       listen: home.join.listen,
       config,
       ...(networkKey !== undefined && { networkKey }),
-      usesPins: deps.usesPins,
       fleetKey: () => this.#members.fleetKey,
       onJoined: (document) => this.#apply(document),
       report: (counter, text) => network.report(counter, text),

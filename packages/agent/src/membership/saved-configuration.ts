@@ -25,7 +25,7 @@ export const standardConfigFile = "/etc/berth/config.yaml";
 /** The saved name of the main file, whatever `--config` calls it. */
 const mainName = basename(standardConfigFile);
 /** The installation writes these together with files outside the directory. */
-const ofMachine = ["conf.d/watchdog.yaml", "conf.d/00-pinned-claims.yaml"];
+const ofMachine = ["conf.d/watchdog.yaml", "conf.d/00-pinned-claims.yaml", "conf.d/00-refused-release.yaml"];
 /** The record of this machine's watchdog device, and the history of a versioned directory. */
 const omitted = /^watchdog$|(^|\/)\.git$/;
 /** A larger file is an image or an archive. */

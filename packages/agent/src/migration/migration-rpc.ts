@@ -16,7 +16,6 @@ const timeoutsMs: Partial<Record<Call, number>> = {
   probePorts: 15_000,
   signPolicy: 20_000,
   planTask: 55_000,
-  startTask: 55_000,
   imageUsers: 45_000,
   keptDisks: 30_000,
   snapshots: 20_000,
@@ -44,7 +43,7 @@ export type MigrationRpc = Rpc<typeof moveCalls, "move-call", "move-answer">;
 
 /**
  * If a call is lost, the migration fails and the guest keeps running. Calls throw AgentError NOT_FOUND if the peer's
- * release lacks live migration, NOT_AUTHORISED, AGENT_UNREACHABLE, or OPERATION_INVALID with the handler's error.
+ * release is outdated, NOT_AUTHORISED, AGENT_UNREACHABLE, or OPERATION_INVALID with the handler's error.
  */
 export function createMigrationRpc(
   network: Pick<NoticeChannel, "sendNotice"> & Pick<PeerNetwork, "self" | "onPeerDown" | "onPeerUp">,
@@ -67,7 +66,7 @@ export function createMigrationRpc(
       if (outcome.kind === "dropped") {
         const { reason } = outcome;
         if (reason === "unsupported")
-          throw new AgentError("NOT_FOUND", `the release on ${host} does not support live migration`);
+          throw new AgentError("NOT_FOUND", `the release on ${host} is too old; upgrade Berth there`);
         const code = reason === "not-entitled" ? "NOT_AUTHORISED" : "AGENT_UNREACHABLE";
         throw new AgentError(code, `the request to ${host} failed (${reason})`);
       }

@@ -34,7 +34,7 @@ export interface RemoteOrigin {
 
 const movesGuests: readonly Command["kind"][] = ["balance", "drain", "move", "plan-maintenance", "release", "retry"];
 
-/** Pure, and shared by execution, dry runs and the CLI's own check for an older agent. @throws AgentError */
+/** Pure, and shared by execution and dry runs. @throws AgentError */
 export function checkRequest(request: OperationRequest, snapshot: AgentSnapshot, origin?: RemoteOrigin): Plan {
   const { command, strict = false } = request;
   const { fleet, self, claims } = snapshot;

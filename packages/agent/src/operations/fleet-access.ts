@@ -14,7 +14,7 @@ export type BackupAccess = Pick<
   "directory" | "guest" | "recordOf" | "isUnrecorded" | "nameOf" | "isOwnKey" | "lend"
 >;
 
-/** What guest commands need of an agent. The API of release 0.3.0 offers all but `inspect`, so the CLI can run them there. */
+/** What guest commands need of an agent. The API offers all but `inspect`, so the CLI can use the same queries. */
 export interface FleetAccess {
   /** Only the agent itself has this. */
   readonly backups?: BackupAccess;
@@ -25,7 +25,7 @@ export interface FleetAccess {
   claims(): Promise<readonly ClaimItem[]>;
   details(guest: GuestId): Promise<readonly DetailsItem[]>;
   guestCall<Name extends GuestCall>(host: HostId, call: Name, request: CallRequest<Name>): Promise<CallResponse<Name>>;
-  /** Rejects if the host cannot be asked, as when its release or that of the local agent lacks the call. */
+  /** Rejects if the host cannot be asked. */
   inspect<Name extends InspectionCall>(
     host: HostId,
     call: Name,

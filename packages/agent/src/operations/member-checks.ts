@@ -1,7 +1,8 @@
-import { type HostId, isVoterCountAllowed, type Voter } from "@berth/claims";
+import { isVoterCountAllowed, type Voter } from "@berth/claims";
+import { levelOf } from "@berth/p2p/transport/protocol-names";
 import { AgentError } from "@berth/runtime/agent-error";
-import type { AgentSnapshot } from "../status/agent-snapshot.ts";
-import { type Reachability, reachabilityByHost } from "../status/views/reachability.ts";
+import type { AgentSnapshot, RolloutSnapshot } from "../status/agent-snapshot.ts";
+import { reachabilityByHost } from "../status/views/reachability.ts";
 import { hasQuorum, refusal, requireHost } from "./host-checks.ts";
 
 /** For an `order` that the voters record and spread. */
@@ -34,13 +35,15 @@ export function requireVoterSet(voters: readonly Voter[], snapshot: AgentSnapsho
   }
 }
 
-/** A member that was never reached is ignored: its release is unknown, and it must ask the voters first. */
-export function membersWithout(feature: string, snapshot: AgentSnapshot): readonly HostId[] {
-  const isOlder = ({ self, member, peer }: Reachability) =>
-    !self &&
-    member !== undefined &&
-    member.role !== "observer" &&
-    peer !== undefined &&
-    (peer.state === "incompatible" || (peer.features.length > 0 && !peer.features.includes(feature)));
-  return [...reachabilityByHost(snapshot).values()].filter(isOlder).map(({ host }) => host);
+/**
+ * Refuses `what` until every member has a protocol level. A member that was never reached is ignored: its release is
+ * unknown, and it must ask the voters first.
+ */
+export function requireLevel(level: number, what: string, { self, peers }: RolloutSnapshot): void {
+  const older = peers
+    .filter(({ member }) => member.hostId !== self && member.role !== "observer")
+    .filter(({ state, features }) => state === "incompatible" || (features.length > 0 && levelOf(features) < level))
+    .map(({ member }) => member.hostId);
+  if (older.length > 0)
+    throw refusal(`the release on ${older.join(", ")} is too old for ${what}`, "Upgrade Berth there first.");
 }

@@ -86,7 +86,7 @@ export class Operations implements Service {
     });
     this.handlers = this.remoteCommands.handlers;
     this.storedOrders = new StoredOrders(deps, {
-      deliver: (order) => (order.host === home.self ? this.#obey(order) : this.#sendToOlderRelease(order)),
+      deliver: (order) => this.#obey(order),
       isDraining: () => this.draining,
     });
     moves.rpc.register({
@@ -201,7 +201,7 @@ export class Operations implements Service {
       const outcome = await this.remoteCommands.send(host, command, entry.operator);
       if (outcome.kind === "taken") continue;
       const snapshot = this.#source.snapshot();
-      const failure = remoteFailure(host, outcome, snapshot, command.kind);
+      const failure = remoteFailure(host, outcome, snapshot);
       if (outcome.kind !== "not-reached") throw failure;
       const kind = orderToStore(request.command, host, snapshot, failure);
       this.storedOrders.add({ host, command: kind, operator: entry.operator });
@@ -226,16 +226,6 @@ export class Operations implements Service {
     if (refusal === undefined)
       this.#recordInBackground({ operator, act: kind, reason: `requested on ${from} while this host was unreachable` });
     return true;
-  }
-
-  /** An older release would restart its guests for a drain, so it gets one only when it has none. */
-  async #sendToOlderRelease({ host, command: kind, operator, from }: StoredOrder): Promise<boolean> {
-    const { home, network } = this.#deps;
-    const peer = from === home.self ? network.members().find(({ member }) => member.hostId === host) : undefined;
-    if (peer?.state !== "up" || peer.features.includes("stored-orders")) return false;
-    if (kind === "drain" && guestsOwnedBy(host, this.#source.snapshot()).length > 0) return false;
-    const outcome = await this.remoteCommands.send(host, { kind }, operator);
-    return outcome.kind !== "not-reached" && outcome.kind !== "unanswered";
   }
 
   #record(entry: Entry): Promise<void> {

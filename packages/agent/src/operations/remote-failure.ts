@@ -1,16 +1,12 @@
 import type { HostId } from "@berth/claims";
-import type { RemoteCommand } from "@berth/p2p/agent-notice";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import type { RemoteOutcome } from "./remote-commands.ts";
-
-const lackedByOldReleases = ["reboot", "cordon", "uncordon"];
 
 export function remoteFailure(
   host: HostId,
   outcome: Exclude<RemoteOutcome, { readonly kind: "taken" }>,
   { self, members }: AgentSnapshot,
-  command?: RemoteCommand["kind"],
 ): AgentError {
   const there = `or run the command on ${host} itself`;
   switch (outcome.kind) {
@@ -37,9 +33,7 @@ export function remoteFailure(
     }
     case "too-old":
       return new AgentError("OPERATION_INVALID", `the agent of ${host} is too old for this remote command`, {
-        remedy: lackedByOldReleases.includes(command ?? "")
-          ? `upgrade Berth on ${host}`
-          : `upgrade it, or run it there: ssh ${host} berth ...`,
+        remedy: `upgrade it, or run it there: ssh ${host} berth ...`,
       });
     case "not-recorded":
       return new AgentError("OPERATION_FAILED", `nothing was sent to ${host}: ${outcome.reason}`);

@@ -1,21 +1,7 @@
-/** The checks of a change of the fleet's settings. The CLI makes them too, because older agents do not. */
+/** The checks of a new pool. The CLI makes them before it signs, and the agent makes them for every client. */
 
 import { AgentError } from "@berth/runtime/agent-error";
 import type { PoolCheck } from "../pools/pool-service.ts";
-import type { RolloutSnapshot } from "../status/agent-snapshot.ts";
-
-/** @throws AgentError REFUSED */
-export function requireSettingsSupport({ self, peers }: RolloutSnapshot): void {
-  const older = peers.flatMap(({ member, features }) =>
-    member.hostId !== self && member.role !== "observer" && features.length > 0 && !features.includes("fleet-settings")
-      ? member.hostId
-      : [],
-  );
-  if (older.length > 0)
-    throw new AgentError("REFUSED", `the release on ${older.join(", ")} would ignore fleet settings`, {
-      remedy: "Upgrade Berth there first.",
-    });
-}
 
 /** @throws AgentError REFUSED */
 export function refuseExistingPool(name: string, pools: readonly { readonly name: string }[]): void {

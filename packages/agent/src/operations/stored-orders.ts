@@ -23,7 +23,7 @@ export interface OrderDependencies extends Pick<HostContext, "eventLog"> {
 }
 
 export interface OrderPorts {
-  /** Executes an order for this host, or sends one to an older release. Resolves to false if it must be tried again. */
+  /** Executes an order for this host. Resolves to false if it must be tried again. */
   deliver(order: StoredOrder): Promise<boolean>;
   isDraining(): boolean;
 }
@@ -75,10 +75,9 @@ export class StoredOrders implements Service {
   }
 
   tick(): void {
-    for (const order of this.waiting) {
-      const isOwnDrain = order.host === this.#deps.home.self && order.command === "drain";
+    for (const order of this.waiting.filter(({ host }) => host === this.#deps.home.self)) {
       // The boot ends the drain of the last shutdown, and would end this one with it.
-      if (isOwnDrain && this.#ports.isDraining() && this.#isDrainedByShutdown()) continue;
+      if (order.command === "drain" && this.#ports.isDraining() && this.#isDrainedByShutdown()) continue;
       if (!this.#delivering.has(keyOf(order))) void this.#deliver(order);
     }
   }
@@ -110,7 +109,7 @@ export class StoredOrders implements Service {
   async #deliver(order: StoredOrder): Promise<void> {
     this.#delivering.add(keyOf(order));
     // Only the host itself is sure to know which installation has its name.
-    const isDone = this.#isForAnother(order) ? order.host === this.#deps.home.self : await this.#ports.deliver(order);
+    const isDone = this.#isForAnother(order) || (await this.#ports.deliver(order));
     this.#delivering.delete(keyOf(order));
     if (isDone) this.#merge([{ ...order, isDone }]);
   }

@@ -1,6 +1,6 @@
 /**
  * Commands that plan migrations and then execute several simpler commands. They run in the agent, so they complete even
- * if the client disconnects. The CLI runs them itself only for an agent of an older release.
+ * if the client disconnects.
  */
 import { balance, type PlacementSnapshot } from "@berth/claims";
 import type { MovePlan } from "../migration/calls.ts";

@@ -69,8 +69,6 @@ export class ReadinessService implements Service {
 
   onPeerUp(host: HostId): void {
     this.#replicated.onPeerUp(host);
-    const peer = this.#deps.network.members().find(({ member }) => member.hostId === host);
-    this.readiness.onPeerUp(host, peer?.features.includes("readiness") === true);
   }
 
   onMembersChanged(members: ReadonlySet<HostId>): void {

@@ -40,7 +40,7 @@ export interface AgentSnapshot extends SnapshotReports {
   readonly upMs: number;
   readonly claims: HostView;
   readonly policy: PolicyInForce;
-  /** The state of fleet-wide policy pushes. Absent from older releases. */
+  /** The state of fleet-wide policy pushes. The snapshot for anonymous readers omits it. */
   readonly rollout?: RolloutView;
   /** `sign` is the dead-man's current liveness state, and `heartbeat` the last heartbeat seen. */
   readonly deadMan: { readonly sign: DeadManLiveness["kind"]; readonly heartbeat?: DeadManHeartbeat };

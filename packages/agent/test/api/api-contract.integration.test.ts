@@ -200,7 +200,6 @@ it.each(["nas", "desk"])("%s leaves the volumes of a pool to the hosts that run 
 });
 
 it.each([
-  ["startTask", { guest: "web2", task: { kind: "grow-disk", target: "vdz", bytes: 1 }, operator }],
   ["planTask", { guest: "web2", task: { kind: "use-disk", target: "vdb", path: "/none" } }],
   ["hostHas", { kind: "file", name: "/none" }],
   ["imageUsers", { images: [{ path: "/none", shared: false, ids: [] }] }],

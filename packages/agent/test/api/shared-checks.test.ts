@@ -1,8 +1,9 @@
+import { protocolFeatures } from "@berth/p2p/transport/protocol-names";
 import { expect, it } from "vitest";
 import { fakeAgent } from "../../../../test/support/fake-agent.ts";
 import { buildSnapshot } from "../../../../test/support/snapshot-builder.ts";
-import { agentClient } from "../../src/api/client.ts";
-import { requireSettingsSupport, requireUsablePool } from "../../src/operations/setting-checks.ts";
+import { requireLevel } from "../../src/operations/member-checks.ts";
+import { requireUsablePool } from "../../src/operations/setting-checks.ts";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
 import { ApiFixture } from "./api-fixture.ts";
 
@@ -79,10 +80,18 @@ it("does not warn of a request that the CLI would accept", async () => {
   expect((await operate(isolated(), { kind: "drain", allow_stranded: true })).body).not.toHaveProperty("warning");
 });
 
-it("refuses a setting that a member's release would ignore", () => {
-  const withFeatures = (features: string[]) => ({ ...fleet(), peers: fleet().peers.map((p) => ({ ...p, features })) });
-  expect(() => requireSettingsSupport(withFeatures(["holds"]))).toThrow("h5 would ignore fleet settings");
-  expect(() => requireSettingsSupport(withFeatures(["holds", "fleet-settings"]))).not.toThrow();
+it.each([
+  [5, ["holds", "jobs"], true],
+  [5, ["volume-objects"], false],
+  [6, ["volume-objects"], true],
+  [6, protocolFeatures, false],
+  [6, ["level-10"], false],
+  [6, [], false],
+])("a command of level %i, with peers that have announced %j, is refused: %s", (level, features, isRefused) => {
+  const snapshot = { ...fleet(), peers: fleet().peers.map((peer) => ({ ...peer, features })) };
+  const check = () => requireLevel(level, "this command", snapshot);
+  if (isRefused) expect(check).toThrow("h5 is too old for this command");
+  else expect(check).not.toThrow();
 });
 
 it("accepts a pool that only some hosts can use with `anyway`, unless it is on DRBD", () => {
@@ -94,20 +103,4 @@ it("accepts a pool that only some hosts can use with `anyway`, unless it is on D
   expect(add("dir", true)).not.toThrow();
   expect(add("dir", false)).toThrow("h2 cannot use it");
   expect(add("drbd", true)).toThrow("h2 cannot use it");
-});
-
-it("has a policy signed without the token if the agent's release does not know that field", async () => {
-  const fixture = new ApiFixture();
-  await fixture.foreign((socket) => {
-    let request = "";
-    socket.on("data", (chunk) => {
-      request += chunk;
-      if (!request.endsWith("}")) return;
-      const error = { code: "OPERATION_INVALID", message: "Unrecognized key", condition: "FIELD_UNKNOWN" };
-      const [status, body] = request.includes("policy_token") ? [400, { error }] : [200, { signer: "h2", number: 7 }];
-      socket.end(`HTTP/1.1 ${status} \r\nconnection: close\r\n\r\n${JSON.stringify(body)}`);
-    });
-  });
-  const policy = { version: 1, act: "policy push", operator, entry: null, bundle: "", digest: "" } as const;
-  expect(await agentClient(fixture).signPolicy(policy, "token")).toEqual({ signer: "h2", number: 7 });
 });

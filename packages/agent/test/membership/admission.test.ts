@@ -52,9 +52,11 @@ test("rejects a token without a usable address when parsing it, before any diali
   expect(() => parseToken(formatToken({ ...fields, addresses: ["/evil"] }))).toThrow(/has no usable address: "\/evil"/);
 });
 
-test("admits no release without pinned claims while the fleet uses them", () => {
+test("admits no release before 0.5.0, and leaves its token unused", () => {
   const host = { t: "knock", secret, host: "h2", role: "voter", disk: "d2", hypervisor: true } as const;
-  const join = (release: string, usesPins: boolean) =>
-    admit(body, [token], { ...host, addresses: [good], release }, "peer-2", 1, usesPins).change.kind;
-  expect([join("0.3.0", true), join("0.3.0", false), join("0.4.0", true)]).toEqual(["refused", "changed", "changed"]);
+  const join = (release: string) => admit(body, [token], { ...host, addresses: [good], release }, "peer-2", 1);
+  const why = "release 0.4.0+a6eb01e is too old for this fleet: install release 0.5.0 or later on h2 first";
+  expect(join("0.4.0+a6eb01e")).toEqual({ tokens: [token], change: { kind: "refused", why } });
+  const kinds = ["0.1.0", "0.5.0", "0.10.0", "1.0.4"].map((release) => join(release).change.kind);
+  expect(kinds).toEqual(["refused", "changed", "changed", "changed"]);
 });

@@ -1,6 +1,5 @@
 import type { AgentNotice } from "@berth/p2p/agent-notice";
 import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
-import { featureOfNotice } from "@berth/p2p/transport/notice-parts";
 import { describe, expect, it } from "vitest";
 import type { AgentEvent } from "../../src/core/events/event-file.ts";
 import { EventFeed } from "../../src/status/peer-status/event-feed.ts";
@@ -41,7 +40,6 @@ describe("EventFeed", () => {
     feed.publish();
     expect(sent.map((notice) => notice.kind === "journal" && notice.events.map(({ id }) => id))).toEqual([[1]]);
     for (const notice of sent) expect(noticeSchema.parse(notice)).toEqual(notice);
-    expect(sent.map(featureOfNotice)).toEqual(["journals"]);
   });
 
   it("stores each received event once, with its time converted to the receiver's clock", () => {

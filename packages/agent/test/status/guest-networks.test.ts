@@ -2,7 +2,6 @@ import type { PromisedGuest } from "@berth/claims";
 import type { Hypervisor } from "@berth/drivers/hypervisor";
 import type { ObservedDomain } from "@berth/model";
 import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
-import { featureOfNotice } from "@berth/p2p/transport/notice-parts";
 import { expect, test } from "vitest";
 import { GuestNetworks } from "../../src/status/health/guest-networks.ts";
 import { hostContext } from "../core/host-context.ts";
@@ -46,7 +45,6 @@ test("addresses are published soon after a start and a resume, and withdrawn at 
   await h.pass(2);
   const notice = noticeSchema.parse(h.last());
   expect(notice).toEqual({ kind: "guest-networks", guests: [{ guest: "g0", addresses: ["192.0.2.7"] }] });
-  expect(featureOfNotice(notice)).toBe("guest-networks");
   await h.pass(600);
   h.world.lease = "192.0.2.8";
   h.service.onRestarted("g0");

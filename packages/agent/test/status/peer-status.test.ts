@@ -1,7 +1,6 @@
 import type { HostEvent } from "@berth/claims";
 import { type AgentNotice, maxNoticeLength } from "@berth/p2p/agent-notice";
 import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
-import { featureOfNotice } from "@berth/p2p/transport/notice-parts";
 import { describe, expect, it } from "vitest";
 import { OwnStatus, type StatusSources } from "../../src/status/peer-status/own-status.ts";
 import { PeerStatus } from "../../src/status/peer-status/peer-status.ts";
@@ -94,7 +93,6 @@ describe("a host's status", () => {
       if (second !== 1) return;
       const notice = noticeSchema.parse(h.status.snapshotReports().unknownGuests?.get("h0"));
       expect(notice).toMatchObject({ guests: [{ guest: "vm1", why: failure.message }] });
-      expect(featureOfNotice(notice)).toBe("unknown-guests");
     });
     expect(published).toEqual([1, 2]);
   });
@@ -113,7 +111,7 @@ describe("a host's status", () => {
     };
     h.reconciler.lastReport.promises = names.map((name) => ({ ...report, name }));
     h.status.tick();
-    expect(h.sent.map(({ notice }) => featureOfNotice(notice))).toEqual(["notices", "troubles", "failed-promises"]);
+    expect(h.sent.map(({ notice }) => notice.kind)).toEqual(["facts", "troubles", "failed-promises"]);
     for (const { notice } of h.sent) {
       expect(noticeSchema.parse(notice)).toEqual(notice);
       expect(JSON.stringify(notice).length).toBeLessThan(maxNoticeLength);

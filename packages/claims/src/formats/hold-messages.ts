@@ -40,11 +40,6 @@ export function fittingStops<T extends NamedStop>(stops: readonly T[], bytesMax 
   return stops;
 }
 
-/** Whether one hold message can carry all these stops. Releases up to 0.2.0+e1c7737 learn of no others. */
-export function fitsOneMessage(stops: readonly NamedStop[]): boolean {
-  return fittingStops(stops).length === stops.length;
-}
-
 export interface StopOrder {
   readonly guest: GuestId;
   /** Of two orders for one guest, the higher serial wins. */

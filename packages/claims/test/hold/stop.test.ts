@@ -1,7 +1,8 @@
 /** Stop orders keep a guest off even when hosts miss the order. Each weakened rule shows that its test can fail. */
 import { expect, test } from "vitest";
+import { fittingStops } from "../../src/formats/hold-messages.ts";
 import { applyRecord } from "../../src/formats/records.ts";
-import { decodeRegister, encodeRegister, fitsOneMessage, type HostId } from "../../src/index.ts";
+import { decodeRegister, encodeRegister, type HostId } from "../../src/index.ts";
 import type { Rules } from "../../src/rules/rules.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { configuration, promised } from "../support/small-machine.ts";
@@ -156,6 +157,6 @@ test("when stops exceed one message, a guest with on_shutdown=stop that shuts do
 
 test("the stop orders of one message are limited by their size in bytes", () => {
   const stops = (count: number, guest: string) => Array.from({ length: count }, () => ({ guest, by: "root" }));
-  expect(fitsOneMessage(stops(200, "web-frontend-12"))).toBe(true);
-  expect(fitsOneMessage(stops(30, "語".repeat(256)))).toBe(false);
+  expect(fittingStops(stops(200, "web-frontend-12"))).toHaveLength(200);
+  expect(fittingStops(stops(30, "語".repeat(256))).length).toBeLessThan(30);
 });

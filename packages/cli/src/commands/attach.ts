@@ -51,7 +51,7 @@ async function deviceOf(options: Options): Promise<CommandOf<"attach">["device"]
   requirePath(path);
   if (kind === "cdrom") return { kind, path };
   if (!/\/|\.[a-z]/i.test(value)) return { kind, size_mib: await parseMib("--disk", value), pool: options.pool };
-  // The agent checks the whole image. One of release 0.4.0 needs to be told its format.
+  // The agent checks the whole image, and refuses one that has another format than this.
   const verdict = await inspectImage({ path, use: "disk" }, 0);
   if (verdict.is === "refused") asOwnError(imageError(`--disk ${path}`, verdict));
   const isOf = (format: string) => (verdict.is === "usable" ? verdict.format === format : path.endsWith(`.${format}`));

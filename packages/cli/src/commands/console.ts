@@ -1,8 +1,7 @@
-import { AgentError } from "@berth/runtime/agent-error";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
-import { addOperatorOption, oldAgentError, requesterName } from "../core/operation.ts";
+import { addOperatorOption, requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
@@ -36,9 +35,7 @@ async function attach(guest: string, options: Options, session: Session): Promis
   const periods = { lingerMs: periodMs("--linger", options.linger), timeoutMs: periodMs("--timeout", options.timeout) };
   const client = await connect(options, session);
   const request = { guest, operator, device: vnc ? "vnc" : "serial", force } as const;
-  const first = await client.attach(request).catch((error: unknown) => {
-    throw error instanceof AgentError && error.condition === "ROUTE_UNKNOWN" ? oldAgentError("`berth console`") : error;
-  });
+  const first = await client.attach(request);
   // Closing the terminal must release the console immediately.
   const hangUp = new AbortController();
   process.once("SIGHUP", () => hangUp.abort());

@@ -60,7 +60,7 @@ async function definition(): Promise<{ readonly xml?: string }> {
     clearTimeout(timer);
   }
   const xml = Buffer.concat(chunks).toString("utf8").trim();
-  return xml.startsWith("<") && xml.length <= definitionMax ? { xml } : {};
+  return xml.startsWith("<") && Buffer.byteLength(xml) <= definitionMax ? { xml } : {};
 }
 
 /**

@@ -47,10 +47,7 @@ async function plan(files: readonly string[], options: Options, session: Session
     return session.note("The fleet's plan is not shown: no agent answers here.");
   }
   if (!fleet.isWitness) await runPass({ ...pass, elsewhere: fleet.elsewhere }, session);
-  await showFleet(options, session, "\n").catch((error: { readonly code?: string }) => {
-    if (error.code !== "NOT_FOUND") throw error;
-    session.note("The fleet's plan is not shown: the running agent is an older release.");
-  });
+  await showFleet(options, session, "\n");
 }
 
 /** A user who may not ask the agent gets the plan of a standalone host, with a note that says so. */

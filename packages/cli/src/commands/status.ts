@@ -1,4 +1,4 @@
-import type { FindingItem, StatusItem } from "@berth/agent/status/items/status-items";
+import type { StatusItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
 import { exitCodes } from "../core/exit-code.ts";
@@ -20,7 +20,7 @@ export function define(command: Command, session: Session): void {
         const { items, asSeenBy, unreachable } = await client.status();
         const [status] = items;
         if (status === undefined) return { text: "", notes: ["the agent returned no status"] };
-        const findings = status.findings ?? (await computeFindings(status));
+        const { findings = [] } = status;
         const isHealthy = !findings.some(({ needs_look }) => needs_look);
         if (options.detailedExitcode === true) session.exitCode = isHealthy ? exitCodes.fine : exitCodes.changes;
         const isScreen = options.output === "table" || options.output === "wide";
@@ -30,12 +30,6 @@ export function define(command: Command, session: Session): void {
         return { text, notes: [] };
       });
     });
-}
-
-/** Computes the findings locally, for an agent of an older release that has not been restarted yet. */
-async function computeFindings(status: StatusItem): Promise<readonly FindingItem[]> {
-  const { findingsOf } = await import("@berth/agent/status/findings/findings");
-  return findingsOf({ status, guests: [] });
 }
 
 const statusView: ListView<StatusItem> = {

@@ -2,7 +2,6 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import type { OperationRequest, Plan } from "@berth/agent/operations/check-request";
 import type { Command as AgentCommand } from "@berth/agent/operations/command-table";
-import { AgentError } from "@berth/runtime/agent-error";
 import type { Command } from "commander";
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
@@ -15,65 +14,18 @@ export interface Prepared {
   send(command?: AgentCommand): Promise<Plan>;
 }
 
-const unknownToOldAgents: readonly AgentCommand["kind"][] = [
-  "reboot",
-  "stop",
-  "start",
-  "cordon",
-  "uncordon",
-  "shutdown",
-  "cancel-shutdown",
-  "maintenance",
-  "plan-maintenance",
-];
-
-export function oldAgentError(what: string): AgentError {
-  const remedy = "restart it after the upgrade: systemctl restart berth-agent";
-  return new AgentError("OPERATION_INVALID", `this host's agent is too old for ${what}`, { remedy });
-}
-
 /** @throws AgentError if the command is refused */
 export async function prepare(
   client: AgentClient,
   { command, host, operator }: Pick<OperationRequest, "command" | "host"> & { readonly operator: string },
 ): Promise<Prepared> {
   const request = { command, host, operator, strict: true };
-  const current = await client.operate({ ...request, dry_run: true }).catch((error: unknown) => {
-    // An older agent, still running during an upgrade, rejects workflows, and up to 0.2.0+500fbbe also the options.
-    if (!(error instanceof AgentError && error.code === "OPERATION_INVALID")) throw error;
-    if (!unknownToOldAgents.includes(command.kind)) return undefined;
-    throw error.condition === "FIELD_UNKNOWN" ? oldAgentError(`\`berth ${command.kind}\``) : error;
-  });
-  const plan = current ?? (await operateOldAgent(client, { ...request, dry_run: true }));
+  const plan = await client.operate({ ...request, dry_run: true });
   return {
     plan,
     remoteOperator: plan.host === plan.asSeenBy ? null : operator,
-    send: (final = command) =>
-      current === undefined
-        ? operateOldAgent(client, { ...request, command: final })
-        : client.operate({ ...request, command: final }),
+    send: (final = command) => client.operate({ ...request, command: final }),
   };
-}
-
-/** Runs the agent's own checks and workflows here, on the old agent's snapshot, and sends it the resulting steps. */
-async function operateOldAgent(
-  client: AgentClient,
-  request: OperationRequest & { readonly operator: string },
-): Promise<Plan> {
-  const { checkRequest } = await import("@berth/agent/operations/check-request");
-  const { runWorkflow } = await import("@berth/agent/operations/workflows");
-  const { operator } = request;
-  const check = async (checked: OperationRequest) =>
-    checkRequest({ ...checked, dry_run: true }, await client.snapshot());
-  const operate = async (step: OperationRequest) =>
-    step.strict ? (await prepare(client, { ...step, operator })).send() : client.operate(step);
-  const workflow = runWorkflow({ ...client, check, operate }, request);
-  if (workflow !== undefined) return workflow;
-  const plan = await check(request);
-  if (request.dry_run === true) return plan;
-  const remote = plan.host === plan.asSeenBy ? {} : { host: plan.host, operator };
-  for (const step of plan.steps) await client.operate({ command: step as AgentCommand, ...remote });
-  return plan;
 }
 
 export function addOperatorOption(command: Command): Command {

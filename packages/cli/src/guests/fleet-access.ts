@@ -2,7 +2,6 @@ import type { AgentClient } from "@berth/agent/api/client";
 import type { FleetAccess } from "@berth/agent/operations/fleet-access";
 import { AgentError } from "@berth/runtime/agent-error";
 import { CliError } from "../core/cli-error.ts";
-import { oldAgentError } from "../core/operation.ts";
 
 export function fleetAccess(client: AgentClient): FleetAccess {
   return {
@@ -10,14 +9,8 @@ export function fleetAccess(client: AgentClient): FleetAccess {
     hosts: async () => (await client.list("hosts")).items,
     guests: async () => (await client.list("guests")).items,
     claims: async () => (await client.list("claims")).items,
-    inspect: () => Promise.reject(oldAgentError("this call")),
-    details: (guest) =>
-      client.details(guest).then(
-        ({ items }) => items,
-        (error: unknown) => {
-          throw error instanceof AgentError && error.code === "NOT_FOUND" ? oldAgentError("this command") : error;
-        },
-      ),
+    inspect: () => Promise.reject(new AgentError("NOT_AUTHORISED", "only an agent inspects another host")),
+    details: async (guest) => (await client.details(guest)).items,
   };
 }
 

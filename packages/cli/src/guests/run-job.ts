@@ -3,14 +3,12 @@
 import { type GuestCommand, rowOf } from "@berth/agent/jobs/commands/command-table";
 import { confirmationSchema, idIn } from "@berth/agent/jobs/commands/confirmation";
 import type { JobPlan } from "@berth/agent/jobs/commands/job-plan";
-import type { JobApi } from "@berth/agent/jobs/commands/plan-job";
 import { RemoteGuest } from "@berth/agent/jobs/commands/remote-guest";
 import { policyTokenPath } from "@berth/agent/store/jobs-path";
 import { conditionOf } from "@berth/runtime/agent-error";
 import { readOrUndefined } from "@berth/runtime/state/read-text";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
-import { readDaemonConfig } from "../core/host-config.ts";
 import { requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
@@ -21,7 +19,6 @@ import { awaitEffects } from "./await-effects.ts";
 import { inTurn } from "./await-turn.ts";
 import { asOwnError, fleetAccess } from "./fleet-access.ts";
 import { followJob, noteSentence } from "./follow-job.ts";
-import { withLocalInspection } from "./local-inspection.ts";
 import { requireValid } from "./option-errors.ts";
 
 export interface JobOptions extends SignOptions {
@@ -76,25 +73,10 @@ async function planAndFollow(
         remedy: "Make a new dry run to repeat the command.",
       },
     );
-  using cleanup = new DisposableStack();
-  const readConfig = async () => (await readDaemonConfig(options, session)).config;
-  const fleet = withLocalInspection(fleetAccess(client), readConfig);
-  let jobs: JobApi = client.jobs;
-  const plan = await jobs
-    .plan(request)
-    .catch(async (error: unknown) => {
-      if (conditionOf(error) !== "ROUTE_UNKNOWN") throw error;
-      const { clientJobs } = await import("@berth/agent/jobs/engine/client-jobs");
-      jobs = cleanup.use(clientJobs(fleet, operator, readConfig));
-      return jobs.plan(request);
-    })
-    .catch(asOwnError);
+  const { jobs } = client;
+  const plan = await jobs.plan(request).catch(asOwnError);
   const { id, host, paths, policy, effects, confirmation } = plan;
-  // An agent of release 0.4.0 leaves the checks to its client. Its plan has already tried the edit.
-  const context = { fleet, id, readConfig, preview: async () => {} };
-  const checked = plan.checked ? undefined : await rowOf(command).check?.(command, context).catch(asOwnError);
-  for (const sentence of new Set([...(policy?.notes ?? []), ...(checked?.sentences ?? []), ...plan.sentences]))
-    noteSentence(sentence, session);
+  for (const sentence of new Set([...(policy?.notes ?? []), ...plan.sentences])) noteSentence(sentence, session);
   await confirm?.(plan);
   if (options.dryRun === true) {
     if (policy !== undefined) await showPush(policy, options, session);
@@ -107,7 +89,12 @@ async function planAndFollow(
   checkInterrupt();
   await followJob(jobs, { ...request, id, paths, plan: confirmation }, options, session).catch(asOwnError);
   if (effects.length > 0 && host !== null && "guest" in command && command.guest !== undefined)
-    await awaitEffects(new RemoteGuest(command.guest, host, fleet), effects, timeoutSeconds, session).catch(asOwnError);
+    await awaitEffects(
+      new RemoteGuest(command.guest, host, fleetAccess(client)),
+      effects,
+      timeoutSeconds,
+      session,
+    ).catch(asOwnError);
   return plan;
 }
 

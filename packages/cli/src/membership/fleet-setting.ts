@@ -1,4 +1,3 @@
-import { requireSettingsSupport } from "@berth/agent/operations/setting-checks";
 import type { FleetSetting } from "@berth/runtime/config/fleet-settings";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
@@ -38,9 +37,7 @@ export async function distribute(
   session: Session,
 ): Promise<void> {
   const client = await connect(options, session);
-  const rollout = await client.rollout();
-  const { self, peers } = rollout;
-  requireSettingsSupport(rollout);
+  const { self, peers } = await client.rollout();
   let { lacking, warnings = [] } = await client.putSetting({ ...setting, anyway: options.anyway === true });
   for (const warning of warnings) session.note(`warning: ${warning}`, "yellow");
   await recordDone(`${act} ${target.split("/")[1]}`, {}, options, session);

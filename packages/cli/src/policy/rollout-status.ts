@@ -1,7 +1,6 @@
 import type { HostRollout } from "@berth/agent/policy/rollout/rollout-states";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { connect } from "../core/agent-session.ts";
-import { CliError } from "../core/cli-error.ts";
 import { exitCodes } from "../core/exit-code.ts";
 import { outputChoice } from "../core/options.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
@@ -28,7 +27,6 @@ const stateLabels: Readonly<Record<HostRollout["state"], string>> = {
   refused: "refused",
   waits: "waits",
   unheard: "unknown",
-  "too-old": "own files",
   own: "own files",
   keeps: "kept only",
 };
@@ -57,10 +55,5 @@ export async function statesOf(
 ): Promise<{ readonly rows: readonly HostRollout[]; readonly newest: Newest | undefined; readonly self: string }> {
   const { rolloutStates } = await import("@berth/agent/policy/rollout/rollout-states");
   const { self, members, peers, rollout } = await (await connect(options, session, limit)).rollout();
-  if (rollout === undefined) {
-    throw new CliError("NOT_FOUND", `the agent of ${self} is an older release that does not support pushed policy`, {
-      remedy: "Restart it: systemctl restart berth-agent",
-    });
-  }
   return { rows: rolloutStates({ self, members: members.members, peers, rollout }), newest: rollout.newest, self };
 }

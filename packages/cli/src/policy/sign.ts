@@ -86,7 +86,7 @@ export async function sign(
   if (options.dryRun === true) return showPush(wanted, options, session);
   const stateDir = await stateDirOf(options, session);
   const signer = await findSigner(options, session);
-  await requireDeliverable(wanted, signer, stateDir, async () => (await connect(options, session)).rollout());
+  requireDeliverable(wanted, signer);
   const isRemote = signer !== undefined;
   // A script that pushes its own files replaces whatever is the newest, as it always has.
   const isUnconditional = session.terminal.prompter === undefined && !isRemote;

@@ -8,7 +8,7 @@ import type { ListView } from "../output/list-view.ts";
 import { printable } from "../output/printable.ts";
 import { fleetGuestView } from "./fleet-views.ts";
 
-/** An agent of an earlier release has none, and the rest of the output is still worth showing. */
+/** Returns none if the agent refuses, because the rest of the output is still worth showing. */
 export async function fetchDetails(client: AgentClient, guest?: string): Promise<readonly DetailsItem[]> {
   return (await client.details(guest).catch(() => undefined))?.items ?? [];
 }

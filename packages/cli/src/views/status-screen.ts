@@ -1,7 +1,6 @@
 import { deadManText, leaseText } from "@berth/agent/status/findings/lease-text";
 import type { GuestBackupItem } from "@berth/agent/status/items/backup-items";
 import type { FindingItem, ReplicationItem, StatusItem, SurvivalItem } from "@berth/agent/status/items/status-items";
-import { operationItems } from "@berth/agent/status/views/operations";
 import { formatCount, formatDuration } from "@berth/model";
 import type { Painter } from "../output/color.ts";
 import { printable } from "../output/printable.ts";
@@ -128,8 +127,7 @@ function backupsText(guests: readonly GuestBackupItem[]): string {
 }
 
 function operationLines(status: StatusItem): readonly string[] {
-  // An agent of an earlier release lists none, but its status has the jobs, the maintenance and the shutdown.
-  const { operations = operationItems(status, [], []) } = status;
+  const { operations = [] } = status;
   const lines = operations.slice(0, operationsMax).map(({ command, host, state, progress, detail }) => {
     const percent = state === "running" && progress !== null ? `, ${Math.floor(100 * progress)}%` : "";
     return `${command} on ${host}: ${state}${percent}${detail === "" ? "" : ` (${detail})`}`;

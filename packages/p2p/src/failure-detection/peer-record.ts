@@ -1,6 +1,7 @@
 import type { HostId } from "@berth/claims";
 import { GossipSequence } from "../gossip/gossip-sequence.ts";
 import type { Member, MemberStatus, PeerDown, PeerUp } from "../peer-network.ts";
+import { levelOf, oldestLevel } from "../transport/protocol-names.ts";
 import { directRate, TokenBucket } from "../transport/token-bucket.ts";
 
 /** The state of one member that outlives its connections. All times are read from the `AwakeClock`. */
@@ -23,6 +24,7 @@ export class PeerRecord {
   #sinceMs: number;
   #receivedMs: number | undefined;
   #features: readonly string[] = [];
+  #level: number | undefined;
   readonly #reachableFrom = new Map<HostId, number>();
 
   constructor(member: Member, nowMs: number) {
@@ -44,6 +46,16 @@ export class PeerRecord {
 
   get features(): readonly string[] {
     return this.#features;
+  }
+
+  /** The protocol level of the last hello. Undefined before the first one. */
+  get level(): number | undefined {
+    return this.#level;
+  }
+
+  /** The state for the agent, to which an outdated peer is of no use although its link is up. */
+  get usableState(): MemberStatus["state"] {
+    return this.#state === "up" && (this.#level ?? oldestLevel) < oldestLevel ? "incompatible" : this.#state;
   }
 
   recordActivity(nowMs: number): void {
@@ -75,6 +87,7 @@ export class PeerRecord {
     const wasReachable = this.#receivedMs !== undefined;
     const downMs = nowMs - this.#sinceMs;
     this.#features = features;
+    this.#level = levelOf(features);
     this.lostMs = undefined;
     this.recordActivity(nowMs);
     if (this.#state === "up") return undefined;
@@ -103,7 +116,7 @@ export class PeerRecord {
   ) {
     const status: MemberStatus = {
       member: this.#member,
-      state: this.#state,
+      state: this.usableState,
       stateAgeMs: this.stateAgeMs(nowMs),
       ...(this.#receivedMs !== undefined && { heardAgeMs: nowMs - this.#receivedMs }),
       ...(link?.roundTripMs !== undefined && { roundTripMs: link.roundTripMs }),

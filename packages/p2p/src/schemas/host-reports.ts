@@ -1,6 +1,9 @@
 /**
- * The reports that each host replicates to its peers. A row of {@link hostReports} yields the notice's type, schema and
- * feature, and its field in the agent's snapshot. Kinds and field names are the wire format and cannot be renamed.
+ * The reports that each host replicates to its peers. A row of {@link hostReports} yields the notice's type and
+ * schema, and its field in the agent's snapshot. Kinds and field names are the wire format and cannot be renamed.
+ *
+ * Every report ignores unknown fields.
+ * @until 0.7.0: release 0.5.0 rejects them in twelve reports, which `host-reports.test.ts` lists. Add none to those.
  */
 import { z } from "zod";
 import { count, counter, guestId, holdSubject, hostId, id, text } from "./common-schema.ts";
@@ -8,10 +11,8 @@ import { localStateSchema } from "./state-record-schema.ts";
 
 export interface ReportDeclaration {
   readonly shape: z.ZodRawShape;
-  /** The feature of the peers that accept the report. @default its kind */
-  readonly feature?: string;
-  /** Released versions reject unknown fields, so a new field needs a feature and `noticeFor`. Not for new reports. */
-  readonly isStrict?: true;
+  /** The protocol level that has introduced the report. @default the oldest one */
+  readonly level?: number;
   /** Observers neither send nor receive the report. */
   readonly isMembersOnly?: true;
   /** The field of the agent's snapshot that has each host's report. */
@@ -20,7 +21,7 @@ export interface ReportDeclaration {
   readonly publish?: "urgent" | "throttled";
 }
 
-const facts = z.strictObject({
+const facts = z.object({
   release: id,
   /** Digest of the policy in force, in hexadecimal. Empty if no valid policy was ever loaded. */
   policyDigest: z.string().max(128),
@@ -32,45 +33,45 @@ const facts = z.strictObject({
   degraded: z.array(text).max(64),
   cpus: z.number().nonnegative(),
   memoryKib: z.number().nonnegative(),
-  hypervisors: z.array(z.strictObject({ type: id, reachable: z.boolean() })).max(16),
+  hypervisors: z.array(z.object({ type: id, reachable: z.boolean() })).max(16),
   /** The sender's wall clock. It is used to show clock skew, never to compare deadlines. */
   wallClockMs: z.number(),
   /** The sender's row of the reachability matrix. `heardAgeMs` is the time since the last frame from that host. */
   hears: z
-    .array(z.strictObject({ host: hostId, up: z.boolean(), heardAgeMs: z.number().nonnegative().exactOptional() }))
+    .array(z.object({ host: hostId, up: z.boolean(), heardAgeMs: z.number().nonnegative().exactOptional() }))
     .max(count),
 });
 
 /** A store's `RecordStore.diskId` and its commit index, which never decreases. */
-export const storePosition = z.strictObject({ id, commit: counter });
-const guestReasons = z.array(z.strictObject({ guest: guestId, why: text })).max(count);
+export const storePosition = z.object({ id, commit: counter });
+const guestReasons = z.array(z.object({ guest: guestId, why: text })).max(count);
 const kib = z.number().nonnegative();
-const condition = z.strictObject({ guest: guestId, condition: z.enum(["crashing", "crashed", "io-error"]), why: text });
-const obstacle = z.strictObject({
+const condition = z.object({ guest: guestId, condition: z.enum(["crashing", "crashed", "io-error"]), why: text });
+const obstacle = z.object({
   guest: guestId,
   why: text,
   kind: z.enum(["local-data", "unknown", "unchecked"]).exactOptional(),
   lacksLocalData: z.literal(true).exactOptional(),
 });
-const storeReport = z.strictObject({
+const storeReport = z.object({
   store: text,
   is: z.enum(["responds", "hangs", "lacks", "unknown"]),
   why: text.exactOptional(),
   forMs: z.number().nonnegative(),
   ageMs: z.number().nonnegative(),
 });
-const storeStamp = z.strictObject({
+const storeStamp = z.object({
   version: z.literal(1),
   sentMs: z.number(),
-  echoes: z.array(z.strictObject({ host: hostId, sentMs: z.number(), agoMs: z.number().nonnegative() })).max(count),
+  echoes: z.array(z.object({ host: hostId, sentMs: z.number(), agoMs: z.number().nonnegative() })).max(count),
 });
-const guestNetwork = z.strictObject({
+const guestNetwork = z.object({
   guest: guestId,
   addresses: z.array(z.string().regex(/^[\d.:a-f]{2,45}$/)).max(64),
   /** Set if the guest's bridge has no working uplink. Names the bridge and its NICs. */
   deadUplink: text.exactOptional(),
 });
-const replica = z.strictObject({
+const replica = z.object({
   guest: guestId,
   resource: text,
   /** `unknown`: the state cannot be read, and `summary` says why. */
@@ -119,9 +120,8 @@ export const rebuildShape = {
 
 export const hostReports = {
   /** Used for status output only, never for a decision about ownership. */
-  facts: { feature: "notices", isStrict: true, shape: { facts } },
+  facts: { shape: { facts } },
   troubles: {
-    isStrict: true,
     shape: {
       disk: storePosition,
       host: z.array(text).max(64),
@@ -130,28 +130,27 @@ export const hostReports = {
       guests: guestReasons,
       /** Changes that take effect at a running guest's next start. */
       pending: z
-        .array(z.strictObject({ name: guestId, what: text, why: text, tag: id }))
+        .array(z.object({ name: guestId, what: text, why: text, tag: id }))
         .max(count)
         .exactOptional(),
       signs: z.boolean().exactOptional(),
       /** Guests that are in a crash loop, are preserved after a crash, or are paused on an I/O error. */
       ailing: z.array(condition).max(count).exactOptional(),
       /** Guests for which no other host has enough free memory: their number, and the largest of them. */
-      roomless: z.strictObject({ guests: counter, largest: guestId, largestKib: kib }).exactOptional(),
-      overbooked: z.strictObject({ promisedKib: kib, capacityKib: kib }).exactOptional(),
+      roomless: z.object({ guests: counter, largest: guestId, largestKib: kib }).exactOptional(),
+      overbooked: z.object({ promisedKib: kib, capacityKib: kib }).exactOptional(),
     },
   },
   /** A promise's `name` is prefixed with its kind, as in `network/default`. */
   "failed-promises": {
-    isStrict: true,
     snapshot: "failedPromises",
     publish: "throttled",
     shape: {
-      promises: z.array(z.strictObject({ name: text, outcome: z.enum(["failed", "denied"]), reason: text })).max(count),
+      promises: z.array(z.object({ name: text, outcome: z.enum(["failed", "denied"]), reason: text })).max(count),
     },
   },
   /** Guests whose state the sender's hypervisor cannot determine. Adverts cannot express that state. */
-  "unknown-guests": { isStrict: true, snapshot: "unknownGuests", publish: "urgent", shape: { guests: guestReasons } },
+  "unknown-guests": { snapshot: "unknownGuests", publish: "urgent", shape: { guests: guestReasons } },
   /** The sender's guests whose guest agent is silent. One that `isHung` also uses neither its disks nor its network. */
   "silent-guests": {
     snapshot: "silentGuests",
@@ -162,18 +161,15 @@ export const hostReports = {
   drain: { snapshot: "drains", publish: "throttled", shape: { version: z.literal(1), isLong: z.boolean() } },
   /** The holds in force on a host, and whether its lease has been extended to match them. `berth hold` waits for it. */
   holds: {
-    isStrict: true,
     snapshot: "holdWords",
     publish: "urgent",
     shape: {
-      orders: z.array(z.strictObject({ subject: holdSubject, serial: counter })).max(count),
+      orders: z.array(z.object({ subject: holdSubject, serial: counter })).max(count),
       isSettled: z.boolean(),
     },
   },
   /** Sent by each host whose dead-man runs. `timeoutMs` is absent where the kernel does not report it. */
   watchdog: {
-    feature: "profiles",
-    isStrict: true,
     snapshot: "watchdogs",
     publish: "urgent",
     shape: {
@@ -182,17 +178,15 @@ export const hostReports = {
     },
   },
   /** Guests that policy allows on the sender, but that the sender could not start. */
-  readiness: { isStrict: true, snapshot: "readiness", shape: { obstacles: z.array(obstacle).max(16 * count) } },
+  readiness: { snapshot: "readiness", shape: { obstacles: z.array(obstacle).max(16 * count) } },
   /** The results of the sender's storage probes, and its guests that have lost their store. */
   stores: {
-    isStrict: true,
     snapshot: "stores",
     shape: { stores: z.array(storeReport).max(count), stamp: storeStamp.exactOptional(), guests: guestReasons },
   },
   /** The sender's own replicas of mirrored resources. For status output only. */
-  replication: { isStrict: true, snapshot: "replication", shape: { replicas: z.array(replica).max(count) } },
+  replication: { snapshot: "replication", shape: { replicas: z.array(replica).max(count) } },
   "guest-networks": {
-    isStrict: true,
     snapshot: "guestNetworks",
     shape: { guests: z.array(guestNetwork).max(16 * count) },
   },
@@ -222,7 +216,7 @@ export const hostReports = {
             from: hostId,
             serial: counter,
             isDone: z.boolean(),
-            /** The installation that the order is for. Releases up to 0.4.0 drop this field. */
+            /** The installation that the order is for. An order that release 0.4.0 has stored names none. */
             addressee: z.object({ key: text, store: text }).exactOptional(),
           }),
         )
@@ -256,7 +250,7 @@ export const hostReports = {
         .max(count),
     },
   },
-  /** The backups of the guests that the sender is to back up. Its feature also stands for their jobs and setting. */
+  /** The backups of the guests that the sender is to back up. */
   backups: {
     snapshot: "backups",
     shape: {
@@ -270,21 +264,17 @@ export const hostReports = {
     },
   },
   "local-states": {
-    isStrict: true,
     isMembersOnly: true,
     shape: { version: z.literal(1), guests: z.array(localStateSchema).max(16 * count) },
   },
   /** What each of the sender's notification receivers has been told, as counters that only grow. */
   notified: {
-    isStrict: true,
     isMembersOnly: true,
     shape: {
       version: z.literal(1),
       /** When the sender's agent started, by its wall clock. It only ranks the senders. */
       startedMs: z.number(),
-      receivers: z
-        .array(z.strictObject({ id: text, marks: z.array(z.tuple([text, counter])).max(16 * count) }))
-        .max(16),
+      receivers: z.array(z.object({ id: text, marks: z.array(z.tuple([text, counter])).max(16 * count) })).max(16),
     },
   },
 } as const satisfies Record<string, ReportDeclaration>;
@@ -301,8 +291,7 @@ export type ReportKindWith<Option extends keyof ReportDeclaration> = {
 }[ReportKind];
 
 export function resolveReport(kind: string, declaration: ReportDeclaration) {
-  const shape = { kind: z.literal(kind), ...declaration.shape };
-  return { feature: kind, ...declaration, schema: declaration.isStrict ? z.strictObject(shape) : z.object(shape) };
+  return { ...declaration, schema: z.object({ kind: z.literal(kind), ...declaration.shape }) };
 }
 
 export const reportsByKind = new Map(

@@ -6,26 +6,17 @@ export function isAllowed(role: MemberRole, message: Message): boolean {
   return message.kind === "gossip-digest" || message.kind === "gossip-summary" || message.kind === "gossip-want";
 }
 
-/** Whether the peer's release supports this kind of message. The peer would reject an unknown kind as malformed. */
-export function isKnownTo(peer: { can(feature: string): boolean }, { kind }: Message): boolean {
-  if (kind === "extending") return peer.can("extended-leases");
-  if (kind === "collect" || kind === "collect-reply") return peer.can("collection");
-  return (kind !== "hold" && kind !== "hold-reply") || peer.can("holds");
+/**
+ * Whether the message may be exchanged with an outdated peer. That peer gets no vote and no lease, but it may run guests
+ * in gossip mode, which would start a second time without its adverts.
+ */
+export function isGossip({ kind }: Message): boolean {
+  return kind.startsWith("gossip-");
 }
 
-/** Returns the message without the fields that the peer's release would reject. */
-export function readableBy(peer: { can(feature: string): boolean }, message: Message): Message {
-  if ("withholdsLeases" in message && !peer.can("withheld-leases")) {
-    const { withholdsLeases: _unknown, ...rest } = message;
-    return readableBy(peer, rest);
-  }
-  if ("standbys" in message && !peer.can("standby-hosts")) {
-    const { standbys: _unknown, ...rest } = message;
-    return rest;
-  }
-  if (!("stops" in message) || peer.can("guest-power")) return message;
-  const { stops: _unknown, ...rest } = message;
-  return rest;
+/** Whether a broadcast must bypass the topic, on which an outdated peer would take this kind for malformed. */
+export function isSentDirectly({ kind }: Message): boolean {
+  return ["extending", "collect", "collect-reply", "hold", "hold-reply"].includes(kind);
 }
 
 /** Votes and lease renewals are latency-critical, so they take priority over gossip and snapshots. */

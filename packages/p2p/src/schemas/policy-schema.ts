@@ -3,7 +3,7 @@ import type { PolicyDocument, RolloutStatus } from "../pushed-policy.ts";
 import { counter, hostId, text } from "./common-schema.ts";
 import { plainName } from "./fleet-schema.ts";
 
-/** With a bundle of this size, the document fits into one notice. Earlier releases accept no larger one. */
+/** With a bundle of this size, the document fits into one notice. A larger one is sent in parts. */
 export const smallBundleCharsMax = 500_000;
 export const bundleCharsMax = 4_000_000;
 export const documentCharsMax = bundleCharsMax + 12_000;

@@ -48,9 +48,9 @@ export const stateRecordSchema: z.ZodType<StateRecord> = z.strictObject({
   replicas: z.array(replicas).max(count).exactOptional(),
 });
 
-export const localStateSchema = z.strictObject({
+export const localStateSchema = z.object({
   guest: guestId,
   uuid: z.string().max(64),
-  disks: z.array(disk).max(count),
+  disks: z.array(z.object({ ...disk.shape, source: z.object(disk.shape.source.shape) })).max(count),
   digest: z.string().max(128).exactOptional(),
 });

@@ -11,6 +11,7 @@ import { type NoticeFrame, noticePartChars } from "../schemas/frame-schema.ts";
 import { reportsByKind } from "../schemas/host-reports.ts";
 import { noticeSchema } from "../schemas/notice-schema.ts";
 import type { Decoded } from "../schemas/wire-codec.ts";
+import { oldestLevel } from "./protocol-names.ts";
 
 export function splitText(text: string, chars: number = noticePartChars): readonly string[] {
   const chunks: string[] = [];
@@ -100,43 +101,9 @@ export function isNoticeAllowed(role: "voter" | "member" | "observer", notice: A
   return role !== "observer" || !(membersOnly.has(notice.kind) || reportsByKind.get(notice.kind)?.isMembersOnly);
 }
 
-/** A peer needs this feature in addition to `notices`, or it would reject the notice as malformed. */
-export function featureOfNotice(notice: AgentNotice): string {
-  const { kind } = notice;
-  const report = reportsByKind.get(kind);
-  if (report !== undefined) return report.feature;
-  if (kind === "order" && notice.command.kind === "retry") return "retry";
-  if (kind === "order" && ["cordon", "uncordon"].includes(notice.command.kind)) return "cordon";
-  if (kind === "order" && notice.command.kind === "reboot") return "guest-power";
-  if (kind === "set-back") return "troubles";
-  if (kind === "policy" || kind === "policy-standing") return "policy";
-  if (kind === "job-call" || kind === "job-answer") return "jobs";
-  if (kind === "move-call" || kind === "move-answer") return "moves";
-  if (kind === "state-record" || kind === "state-want") return "state-records";
-  if (kind === "powered-off" || kind === "state-digests") return kind;
-  if (kind === "console-call" || kind === "console-answer") return "consoles";
-  if (kind === "policy-part" || kind === "policy-part-want") return "policy-parts";
-  if (kind === "journal") return "journals";
-  return kind === "order" || kind === "order-answer" ? "orders" : "notices";
-}
-
-/** Removes the fields that a peer would reject. Returns the same object if the peer knows them all. */
-export function noticeFor(peer: { can(feature: string): boolean }, notice: AgentNotice): AgentNotice {
-  if (notice.kind === "stores" && !peer.can("store-stamps")) return without(notice, "stamp");
-  if (notice.kind === "readiness" && !peer.can("local-data-obstacles"))
-    return { ...notice, obstacles: notice.obstacles.map((obstacle) => without(obstacle, "lacksLocalData")) };
-  if (notice.kind === "journal" && !peer.can("event-fields"))
-    return { ...notice, events: notice.events.map((event) => without(without(event, "epoch"), "command")) };
-  if (peer.can("condition-codes")) return notice;
-  if (notice.kind === "troubles") return without(notice, "hostCodes");
-  if (notice.kind === "move-answer") return without(notice, "condition");
-  if (notice.kind !== "replication") return notice;
-  return { ...notice, replicas: notice.replicas.map((replica) => without(replica, "isSuspended")) };
-}
-
-function without<Value extends object, Key extends keyof Value>(value: Value, key: Key): Omit<Value, Key> {
-  const { [key]: removed, ...rest } = value;
-  return removed === undefined ? value : rest;
+/** A peer below this level would reject the notice as malformed. */
+export function levelOfNotice({ kind }: AgentNotice): number {
+  return reportsByKind.get(kind)?.level ?? oldestLevel;
 }
 
 export function nameOfNotice(notice: AgentNotice, to?: HostId): string {

@@ -123,7 +123,8 @@ export class PeerLink {
     return this.#messages.offer(bytes, priority);
   }
 
-  can(feature: string): boolean {
+  /** For the frames that keep a link open, which an outdated peer must get only if it knows them. */
+  can(feature: "probe" | "paths"): boolean {
     return this.#hello?.features.includes(feature) === true;
   }
 

@@ -2,77 +2,38 @@
  * Names and versions of the wire protocol.
  *
  * The major version is part of stream and topic names. Two releases use the highest major they share, so a release
- * that adds a major keeps the previous one. Smaller additions are *features*, announced in the hello: a host sends
- * nothing that its peer has not announced.
+ * that adds a major keeps the previous one. A smaller addition raises the *level*, which the hello announces: a host
+ * sends nothing above its peer's level.
  */
 import { AgentError } from "@berth/runtime/agent-error";
-import { reportsByKind } from "../schemas/host-reports.ts";
 
 /** Major protocol versions of this release, in order of preference. */
 export const protocolMajors: readonly number[] = [1];
 
-/**
- * Features in the order in which releases announce them. A new host report needs no entry.
- *
- * `gap-pull`: resends lost gossip batches. `probe`: responds to probes. `moves`: takes part in live migration. `holds`:
- * grants and accepts long leases. The others name what a host accepts: `notices` (messages outside the protocol),
- * `orders` (remote commands), `troubles` (health conditions), `policy` (pushed policy), `journals` (event logs),
- * `retry` (that command) and `failed-promises` (that notice). `paths`: accepts standby connections and reports about
- * them.
- */
-const listedFeatures: readonly string[] = [
-  ...["gap-pull", "notices", "probe", "orders", "troubles", "policy", "journals", "moves", "holds", "retry"],
-  "failed-promises",
-  "state-records",
-  // Follows a change of timing profile without pausing guests, and accepts the `watchdog` notice.
-  "profiles",
-  "readiness",
-  // Accepts the remote commands `cordon` and `uncordon`.
-  "cordon",
-  "stores",
-  "collection",
-  "replication",
-  "lease-channel",
-  "extended-leases",
-  // Accepts the field `standbys` in the message `extending`.
-  "standby-hosts",
-  "guest-networks",
-  "consoles",
-  "paths",
-  "powered-off",
-  "unknown-guests",
-  // Does not log an empty connection as a failure.
-  "port-probes",
-  // Persists and obeys `berth stop`, and accepts the remote command `reboot`.
-  "guest-power",
-  // Reads stop orders in registers and adverts, and so learns of any number of them.
-  "stop-registers",
-  // Accepts the field `stamp` in the notice `stores`.
-  "store-stamps",
-  "local-states",
-  // Obeys `berth fleet shutdown`.
-  "fleet-shutdown",
-  "notified",
-  "state-digests",
-  "policy-parts",
-  // Accepts the field `withholdsLeases` in the message `hold-reply`.
-  "withheld-leases",
-  // Accepts `hostCodes` in `troubles`, `isSuspended` in `replication`, and `condition` in `move-answer`.
-  "condition-codes",
-  "jobs",
-  // Serves the calls of `inspection-calls.ts`, and stores the job of a guest whose gateway is outside its subnet.
-  "inspections",
-  // Accepts the field `lacksLocalData` in the notice `readiness`.
-  "local-data-obstacles",
-  // Accepts the fields `epoch` and `command` of the events in the notice `journal`.
-  "event-fields",
-  // Repairs whole pools, stores the jobs that verify them, moves stopped guests, and serves the call `findRecord`.
-  "volume-objects",
-];
+/** The level of this release. */
+export const protocolLevel = 6;
 
-export const protocolFeatures: readonly string[] = [
-  ...new Set([...listedFeatures, ...[...reportsByKind.values()].map(({ feature }) => feature)]),
-];
+/** The level of the previous release. A peer below it is *outdated*: it exchanges only heartbeats and gossip. */
+export const oldestLevel = 5;
+
+/** @until 0.7.0: release 0.5.0 tests each of these names. Never add one. */
+const frozenFeatures: readonly string[] = `
+  gap-pull notices probe orders troubles policy journals moves holds retry failed-promises state-records profiles
+  readiness cordon stores collection replication lease-channel extended-leases standby-hosts guest-networks consoles
+  paths powered-off unknown-guests port-probes guest-power stop-registers store-stamps local-states fleet-shutdown
+  notified state-digests policy-parts withheld-leases condition-codes jobs inspections local-data-obstacles
+  event-fields volume-objects silent-guests drain drawbacks stored-orders fleet-settings rebuild space backups`
+  .trim()
+  .split(/\s+/);
+
+export const protocolFeatures: readonly string[] = [...frozenFeatures, `level-${protocolLevel}`];
+
+/** Returns the level that a hello announces. Release 0.5.0 states none, but is the first with `volume-objects`. */
+export function levelOf(features: readonly string[]): number {
+  const stated = features.find((name) => /^level-\d+$/.test(name));
+  if (stated !== undefined) return Number(stated.slice("level-".length));
+  return features.includes("volume-objects") ? 5 : 0;
+}
 
 /** A pseudo-feature that requests small packets before the peer sends anything large. See `mtu-probes.ts`. */
 export const smallPacketsRequest = "small-packets";

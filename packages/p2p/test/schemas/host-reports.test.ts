@@ -1,79 +1,64 @@
 import { expect, it } from "vitest";
 import { z } from "zod";
 import type { AgentNotice } from "../../src/agent-notice.ts";
-import { reportsByKind, resolveReport } from "../../src/schemas/host-reports.ts";
+import { reportsByKind } from "../../src/schemas/host-reports.ts";
 import { noticeSchema } from "../../src/schemas/notice-schema.ts";
-import { featureOfNotice, isNoticeAllowed, noticeFor } from "../../src/transport/notice-parts.ts";
-import { protocolFeatures, smallPacketsRequest } from "../../src/transport/protocol-names.ts";
+import { isNoticeAllowed, levelOfNotice } from "../../src/transport/notice-parts.ts";
+import { levelOf, protocolFeatures, protocolLevel, smallPacketsRequest } from "../../src/transport/protocol-names.ts";
 
-const released = [
-  ["facts", "notices", true],
-  ["troubles", "troubles", true],
-  ["failed-promises", "failed-promises", true],
-  ["unknown-guests", "unknown-guests", true],
-  ["holds", "holds", true],
-  ["watchdog", "profiles", true],
-  ["readiness", "readiness", true],
-  ["stores", "stores", true],
-  ["replication", "replication", true],
-  ["guest-networks", "guest-networks", true],
-  ["local-states", "local-states", false],
-  ["notified", "notified", false],
-] as const;
+/** The reports in which release 0.5.0 rejects an unknown field, each with the number of fields that it knows. */
+const strictInPreviousRelease = {
+  facts: 18,
+  troubles: 26,
+  "failed-promises": 5,
+  "unknown-guests": 4,
+  holds: 5,
+  watchdog: 3,
+  readiness: 6,
+  stores: 17,
+  replication: 10,
+  "guest-networks": 5,
+  "local-states": 17,
+  notified: 6,
+};
+const lenientInPreviousRelease = "silent-guests drain drawbacks stored-orders fleet-settings rebuild space backups";
 
-it.each(released)("keeps the released feature and audience of the report %s", (kind, feature, reachesObservers) => {
-  const notice = { kind } as AgentNotice;
-  expect(featureOfNotice(notice)).toBe(feature);
-  expect(protocolFeatures).toContain(feature);
-  expect(isNoticeAllowed("observer", notice)).toBe(reachesObservers);
-});
+const noticeOf = (kind: string) => ({ kind }) as AgentNotice;
+const jsonSchemaOf = (kind: string) =>
+  JSON.stringify(z.toJSONSchema(reportsByKind.get(kind)?.schema ?? z.never(), { io: "input" }));
 
-it("gives a new report its own feature, and ignores its unknown fields", () => {
-  const { feature, schema } = resolveReport("load", { shape: { percent: z.number() } });
-  expect(feature).toBe("load");
-  expect(schema.parse({ kind: "load", percent: 5, later: true })).toEqual({ kind: "load", percent: 5 });
-  expect(schema.safeParse({ kind: "load", percent: "5" }).success).toBe(false);
-});
-
-it("has strict objects, at any depth, only in the reports that were released with them", () => {
-  const strict = [...reportsByKind].filter(([, { schema }]) =>
-    JSON.stringify(z.toJSONSchema(schema, { io: "input" })).includes('"additionalProperties":false'),
+it("gives every report that the previous release lacks a higher level", () => {
+  const oldest = [...reportsByKind.keys()].filter((kind) => levelOfNotice(noticeOf(kind)) <= 5);
+  expect(oldest.sort()).toEqual(
+    [...Object.keys(strictInPreviousRelease), ...lenientInPreviousRelease.split(" ")].sort(),
   );
-  expect(strict.map(([kind]) => kind)).toEqual(released.map(([kind]) => kind));
 });
 
-it("announces no more features than released versions accept in a hello", () => {
-  expect([...protocolFeatures, smallPacketsRequest].length).toBeLessThanOrEqual(64);
+it.each(Object.entries(strictInPreviousRelease))("adds no field to the report %s", (kind, fields) => {
+  let count = 0;
+  JSON.parse(jsonSchemaOf(kind), (key, value) => {
+    if (key === "properties") count += Object.keys(value).length;
+    return value;
+  });
+  expect(count).toBe(fields);
 });
 
-const troubles = { kind: "troubles", disk: { id: "d", commit: 1 }, host: ["a problem"], guests: [] } as const;
-const answer = { kind: "move-answer", id: "0".repeat(32), body: null, refusal: "no" } as const;
-const replica = { guest: "db", resource: "r0", role: "primary", isInSync: true, summary: "ok" } as const;
-
-it.each<[AgentNotice, AgentNotice]>([
-  [{ ...troubles, hostCodes: ["LATER"] }, troubles],
-  [{ ...answer, condition: "LATER" }, answer],
-  [
-    { kind: "replication", replicas: [{ ...replica, isSuspended: false }] },
-    { kind: "replication", replicas: [replica] },
-  ],
-])("sends the codes in $kind only to a peer that accepts them", (notice, releasedForm) => {
-  expect(noticeSchema.parse(noticeFor({ can: (name) => protocolFeatures.includes(name) }, notice))).toEqual(notice);
-  const sent = noticeFor({ can: (name) => name !== "condition-codes" }, notice);
-  expect(JSON.stringify(sent)).toBe(JSON.stringify(releasedForm));
+it("ignores the unknown fields of every report, at any depth", () => {
+  expect(
+    [...reportsByKind.keys()].filter((kind) => jsonSchemaOf(kind).includes('"additionalProperties":false')),
+  ).toEqual([]);
+  const known = { kind: "readiness", obstacles: [{ guest: "db", why: "no bridge br0" }] };
+  expect(noticeSchema.parse({ ...known, later: 1, obstacles: [{ ...known.obstacles[0], later: 2 }] })).toEqual(known);
 });
 
-it("tells only a peer that accepts it that an obstacle includes local data", () => {
-  const obstacle = { guest: "db", why: "no bridge br0" };
-  const notice = { kind: "readiness", obstacles: [{ ...obstacle, lacksLocalData: true }] } as const;
-  expect(noticeSchema.parse(noticeFor({ can: (name) => protocolFeatures.includes(name) }, notice))).toEqual(notice);
-  const sent = noticeFor({ can: (name) => name !== "local-data-obstacles" }, notice);
-  expect(sent).toStrictEqual({ kind: "readiness", obstacles: [obstacle] });
+it("keeps the reports with secrets or orders from observers", () => {
+  const withheld = [...reportsByKind.keys()].filter((kind) => !isNoticeAllowed("observer", noticeOf(kind)));
+  expect(withheld.sort()).toEqual(["fleet-settings", "local-states", "notified", "rebuild", "stored-orders"]);
 });
 
-it("sends an event's epoch and command only to a peer that accepts them", () => {
-  const event = { id: 1, atMs: 0, level: "info", code: "JOB", text: "a job begins" } as const;
-  const notice = { kind: "journal", wallClockMs: 0, events: [{ ...event, epoch: 2, command: "set db" }] } as const;
-  expect(noticeSchema.parse(noticeFor({ can: (name) => protocolFeatures.includes(name) }, notice))).toEqual(notice);
-  expect(noticeFor({ can: (name) => name !== "event-fields" }, notice)).toStrictEqual({ ...notice, events: [event] });
+it("announces its level beside the 50 names of release 0.5.0, which accepts 64", () => {
+  expect(new Set([...protocolFeatures, smallPacketsRequest]).size).toBe(52);
+  expect(levelOf(protocolFeatures)).toBe(protocolLevel);
+  expect(levelOf(protocolFeatures.slice(0, 50))).toBe(5);
+  expect(levelOf(["jobs", "fleet-settings"])).toBe(0);
 });

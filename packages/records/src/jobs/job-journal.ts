@@ -89,22 +89,19 @@ export class JobJournal<J extends Job> {
     }
   }
 
-  /** Voters of an earlier release count only once all others have answered, so that commands work during an upgrade. */
   *#collect(job: J, promise: JobBallot | undefined): Task<Tally<J>> {
     const { self, voter, peers, config } = this.#ports;
     const own = yield* voter.vote(job, promise);
     if (!own.isAccepted) return { isChosen: false, votes: [own], behind: [] };
     const [{ number, voters }, hosts] = [config(), peers.hosts()];
-    const answers = new Map<HostId, CountedVote<J> | undefined>([[self, own]]);
+    const answers = new Map<HostId, CountedVote<J>>([[self, own]]);
     const count = { pending: hosts.length, isOver: false };
     return yield* response((respond) => {
       const judge = () => {
-        const votes = [...answers.values()].filter((vote) => vote !== undefined);
+        const votes = [...answers.values()];
         const isUnopposed = count.pending === 0 && votes.every(({ isAccepted }) => isAccepted);
-        const accepting = voters
-          .map(({ host }) => host)
-          .filter((host) => answers.has(host) && (answers.get(host)?.isAccepted ?? isUnopposed));
-        const behind = accepting.filter((host) => (answers.get(host)?.countsIn ?? number) !== number);
+        const accepting = voters.map(({ host }) => host).filter((host) => answers.get(host)?.isAccepted);
+        const behind = accepting.filter((host) => answers.get(host)?.countsIn !== number);
         const isMajority = (size: number) => 2 * size > voters.length;
         const isChosen = isMajority(accepting.length - behind.length) || (isUnopposed && continuesAlone(job, self));
         if (count.isOver || (!isChosen && count.pending > 0)) return;

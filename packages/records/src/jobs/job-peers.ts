@@ -8,13 +8,12 @@ import type { JobVote } from "./job-replica.ts";
 export interface CaughtUp extends Pick<Configuration, "number" | "voters"> {}
 
 export interface CountedVote<J extends Job> extends JobVote<J> {
-  /** The number of the configuration in which the vote counts, or 0. Release 0.4.0 omits it, and always counts. */
-  readonly countsIn?: number | undefined;
+  /** The number of the configuration in which the vote counts, or 0. */
+  readonly countsIn: number;
 }
 
 export interface JobReading<J extends Job> {
   readonly job?: J | undefined;
-  /** Release 0.4.0 omits it. */
   readonly promised?: JobBallot | undefined;
   /** False only if nothing on the host performs a step of the job, or will without a new ballot. */
   readonly mayBeWorking: boolean;
@@ -32,14 +31,11 @@ export interface JobListing {
 export interface JobPeers<J extends Job> {
   /** The other hosts that get a copy. */
   hosts(): readonly HostId[];
-  /** Undefined for a host whose release has no jobs. */
-  vote(host: HostId, job: J, promise: JobBallot | undefined): Task<CountedVote<J> | undefined>;
+  vote(host: HostId, job: J, promise: JobBallot | undefined): Task<CountedVote<J>>;
   /** `host` may be this host. */
   read(host: HostId, id: string): Task<JobReading<J>>;
-  /** Empty for a host whose release has no jobs. */
   unfinished(host: HostId): Task<readonly string[]>;
-  /** Undefined for a host of release 0.4.0 or earlier. */
-  list(host: HostId, afterId: string): Task<JobListing | undefined>;
+  list(host: HostId, afterId: string): Task<JobListing>;
   /** Returns what the voter's `Host.endedRunOf` says about `host`. The voter may be this host. */
   endedRun(voter: HostId, host: HostId): Task<AgentRunId | undefined>;
 }

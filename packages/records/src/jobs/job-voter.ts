@@ -109,10 +109,6 @@ export class JobVoter<J extends Job> {
   *#copyFrom(host: HostId, config: Configuration): Task<CaughtUp | undefined> {
     const { peers } = this.#ports;
     const first = yield* peers.list(host, "");
-    if (first === undefined) {
-      yield* this.#copyJobs(host, yield* peers.unfinished(host));
-      return config.previous;
-    }
     if (first.config < config.number) throw new Refusal(`${host} still votes in an earlier configuration`);
     for (let page: JobListing | undefined = first; page !== undefined; ) {
       yield* this.#copyJobs(host, page.ids);

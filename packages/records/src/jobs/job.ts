@@ -91,7 +91,7 @@ export interface Job extends JobBallot {
   readonly run?: AgentRunId | undefined;
   /** Set if the current step has begun on the guest's owner. Release 0.4.0 drops this field. */
   readonly beganUnder?: SeenClaim | undefined;
-  /** The guest's host, if it runs release 0.3.0 and the job's tasks are therefore sent there. */
+  /** Only in a job that an earlier release has stored: the host of release 0.3.0 that performed its tasks. */
   readonly taskHost?: HostId | undefined;
   /** No quorum stored the job when it began, so its host continues it without one. */
   readonly withoutQuorum?: boolean | undefined;

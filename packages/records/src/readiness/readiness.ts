@@ -71,7 +71,7 @@ export class Readiness {
     return this.#peers.get(host)?.find((each) => each.guest === guest);
   }
 
-  /** Whether the host has sent a readiness report. Older releases never do. */
+  /** Whether the host has sent a readiness report. */
   hasReported(host: HostId): boolean {
     return this.#peers.has(host);
   }
@@ -153,11 +153,6 @@ export class Readiness {
   stop(): void {
     this.#isStopped = true;
     this.#cancelTimer?.();
-  }
-
-  /** A peer's last result stays valid, unless the peer was downgraded to a release that reports no obstacles. */
-  onPeerUp(host: HostId, reportsReadiness: boolean): void {
-    if (!reportsReadiness && this.#peers.delete(host)) this.#feed(host, []);
   }
 
   onMembersChanged(members: ReadonlySet<HostId>): void {

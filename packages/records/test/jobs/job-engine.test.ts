@@ -30,7 +30,11 @@ function engineHost(stored?: Job) {
   let abort = (_why: string) => {};
   const peers = {
     hosts: () => ["h2"],
-    vote: () => immediately(() => void world.onWrite()),
+    vote: () =>
+      immediately(() => {
+        world.onWrite();
+        return expect.fail("the other host does not respond");
+      }),
     read: () =>
       immediately(() => {
         if (!world.peer.responds) throw new Error("no response");

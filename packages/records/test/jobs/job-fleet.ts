@@ -1,5 +1,5 @@
 /** Three voters that run the shipped journal and steps on a model of a guest, and can be interrupted at every port call. */
-import { isFinished, type Job, type StepKind, stepTraits } from "../../src/jobs/job.ts";
+import { isFinished, type Job, type JobBallot, type StepKind, stepTraits } from "../../src/jobs/job.ts";
 import { JobJournal, type JournalPorts } from "../../src/jobs/job-journal.ts";
 import { JobReplica } from "../../src/jobs/job-replica.ts";
 import { JobRun } from "../../src/jobs/job-run.ts";
@@ -15,17 +15,21 @@ export function jobOf(steps: readonly StepKind[], more: Partial<Job> = {}): Job 
   return { id: "a", guests: ["db"], steps: steps.map((kind) => ({ kind })), ...start, ...more };
 }
 
+function* countedVote(replica: JobReplica<Job>, job: Job, promise: JobBallot | undefined) {
+  return { ...(yield* replica.vote(job, promise)), countsIn: 1 };
+}
+
 /** The voters never change, so every vote counts and nothing waits for a timer. */
 export function journalOf(self: string, replica: JobReplica<Job>, voters: string[], peers: JournalPorts<Job>["peers"]) {
   const config = () => ({ number: 1, voters: voters.map((host) => ({ host, voter: host })) });
   const timers = { nowMs: () => 0, after: () => () => {} };
-  return new JobJournal({ self, replica, voter: replica, peers, config, timers });
+  const voter = { vote: (job: Job, promise: JobBallot | undefined) => countedVote(replica, job, promise) };
+  return new JobJournal({ self, replica, voter, peers, config, timers });
 }
 
 export class JobFleet {
   readonly faults = new Map<number, Fault>();
   readonly unreachable = new Set<string>();
-  readonly older = new Set<string>();
   /** How far each step is in effect: not at all, half or fully. */
   readonly effects: (0 | 0.5 | 1)[] = [];
   readonly violations: string[] = [];
@@ -49,8 +53,7 @@ export class JobFleet {
       *vote(host, job, promise) {
         yield* fleet.#point(turn, "network");
         if (fleet.unreachable.has(host)) throw new Error("unreachable");
-        if (fleet.older.has(host)) return undefined;
-        const vote = yield* fleet.replica(host).vote(job, promise);
+        const vote = yield* countedVote(fleet.replica(host), job, promise);
         yield* fleet.#point(turn, "network");
         return vote;
       },

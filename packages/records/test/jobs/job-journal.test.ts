@@ -101,19 +101,6 @@ test("a host that returns with an old copy does not interrupt its successor", ()
   now(fleet.journal("h1").write({ ...taken, serial: taken.serial + 1 }));
 });
 
-test("reachable voters of an earlier release count towards the majority, unless another voter objects", () => {
-  const fleet = without(new JobFleet(), "h3");
-  fleet.older.add("h2");
-  now(fleet.journal("h1").write(clone));
-  expect(() =>
-    now(
-      without(fleet)
-        .journal("h3")
-        .write({ ...clone, id: "b" }),
-    ),
-  ).toThrow("another command");
-});
-
 test("a voter whose disk fails neither accepts nor remembers a job", () => {
   const replica = new JobReplica([], () => immediately(() => expect.fail("no space")));
   expect(() => now(replica.vote(clone))).toThrow("no space");
@@ -129,7 +116,7 @@ test.each([
   ["the guest's next owner", {}, { owner: "h3", home: "h2" }, "h3"],
   ["the home of a guest that is off", {}, { home: "h3" }, "h3"],
   ["any host if that home is lost", {}, {}, "h2"],
-  ["any host if the next owner has an earlier release", {}, { owner: "old" }, "h2"],
+  ["any host if the next owner is no candidate", {}, { owner: "old" }, "h2"],
   ["its lost host until the guest has failed over", {}, { owner: "h1" }, "h1"],
   ["any host if it keeps the guest from failing over", revert, { owner: "h1" }, "h2"],
   [
@@ -150,7 +137,7 @@ test.each([
 
 test("the only host of a fleet stores a job by itself", () => {
   const replica = new JobFleet().replica("h1");
-  const vote = () => immediately(() => undefined);
+  const vote = () => expect.fail("there is no other host");
   now(journalOf("h1", replica, ["h1"], { hosts: () => [], vote }).write(clone));
   expect(replica.entries.get(clone.id)?.job).toEqual(clone);
 });

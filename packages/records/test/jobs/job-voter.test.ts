@@ -26,8 +26,6 @@ function now<Value>(task: Task<Value>): Value {
 /** Five hosts whose calls and timers take no time. */
 class Fleet {
   down: string[] = [];
-  /** The hosts of release 0.4.0. */
-  older: string[] = [];
   readonly configs = new Map(hosts.map((host) => [host, first]));
   readonly #hosts = new Map(hosts.map((host) => [host, this.#create(host, { version: 1, caughtUp: first })]));
   #nowMs = 0;
@@ -64,17 +62,14 @@ class Fleet {
 
   #peersOf(self: string): JobPeers<Job> {
     const reach = (host: string) => (this.down.includes(host) ? expect.fail(`${host} is down`) : this.host(host));
-    const isOlder = (host: string) => this.older.includes(host);
     return {
       hosts: () => hosts.filter((host) => host !== self),
       *vote(host, job, promise) {
-        const { replica, voter } = reach(host);
-        return yield* (isOlder(host) ? replica : voter).vote(job, promise);
+        return yield* reach(host).voter.vote(job, promise);
       },
       read: (host, id) => immediately(() => ({ ...reach(host).replica.entries.get(id), mayBeWorking: false })),
       unfinished: (host) => immediately(() => reach(host).replica.unfinished.map(({ id }) => id)),
-      list: (host, afterId) =>
-        immediately(() => (reach(host) && isOlder(host) ? undefined : reach(host).voter.list(afterId))),
+      list: (host, afterId) => immediately(() => reach(host).voter.list(afterId)),
       endedRun: () => immediately(() => undefined),
     };
   }
@@ -177,14 +172,6 @@ test("two changes in a row need no host that a majority of each earlier set can 
   fleet.change(configOf(3, "h3 h4 h5", second));
   fleet.down = ["h1"];
   expect(takeOver(fleet, "h5")).toMatchObject({ hasBegun: true });
-});
-
-test("voters of release 0.4.0 are a source of unfinished jobs", () => {
-  const fleet = fleetWithJob();
-  fleet.older = ["h1", "h2", "h3"];
-  fleet.change(configOf(2, "h4", first));
-  fleet.down = ["h1"];
-  expect(takeOver(fleet, "h4")).toMatchObject({ hasBegun: true });
 });
 
 test("after a reset of the quorum, a voter counts once it has asked every host", () => {

@@ -276,21 +276,16 @@ describe("a peer's report", () => {
     return host;
   };
 
-  it("goes to the protocol, and outlasts a reconnection", () => {
+  it("goes to the protocol", () => {
     const { readiness, fed } = reported();
-    readiness.onPeerUp("h1", true);
-    readiness.onPeerUp("h4", false);
     expect(fed).toMatchObject(["h1", "h3"].map((host) => ({ host, obstacles: { length: 2 } })));
     expect([readiness.obstacleOn("h1", "db1"), readiness.hasReported("h1")]).toEqual([noBridge("db1"), true]);
     expect(readiness.obstacleOn("h2", "db1")).toBeUndefined();
   });
 
-  it.each([
-    ["returns with an older release", (readiness: Readiness) => readiness.onPeerUp("h1", false)],
-    ["leaves the fleet", (readiness: Readiness) => readiness.onMembersChanged(new Set(["h2", "h3"]))],
-  ])("is withdrawn when the peer %s", (_, change) => {
+  it("is withdrawn when the peer leaves the fleet", () => {
     const { readiness, fed } = reported();
-    change(readiness);
+    readiness.onMembersChanged(new Set(["h2", "h3"]));
     expect(fed.slice(2)).toEqual([{ kind: "readiness", host: "h1", obstacles: [] }]);
     expect(["h1", "h3"].map((host) => readiness.hasReported(host))).toEqual([false, true]);
   });

@@ -41,8 +41,10 @@ export interface BerthConfig {
   readonly scsiReservations?: boolean;
   /** Covers `execresult` and related functions. @default false, so that policy cannot run code */
   readonly allowExecresult: boolean;
-  /** Has no effect, except that older releases reject the key (deploy/lib/releases.sh). */
+  /** Has no effect. The package of release 0.5.0 writes it. */
   readonly refuseDowngrade?: boolean;
+  /** Has no effect, except that older releases reject the key (deploy/lib/releases.sh). */
+  readonly refuseOutdatedRelease?: boolean;
   /** Lets policy contact other hosts with `readtcp` and `selectservers`. @default false */
   readonly allowNetwork?: boolean;
   /** Simulates every hypervisor in-process, with its state in `<stateDir>/embedded.json`. @default false */

@@ -29,6 +29,7 @@ export const fileSchema = z.strictObject({
   allow_execresult: z.boolean().optional(),
   embedded: z.boolean().optional(),
   refuse_downgrade: z.boolean().optional(),
+  refuse_outdated_release: z.boolean().optional(),
   ...agentFileShape,
 });
 
@@ -71,6 +72,7 @@ function toConfig(content: FileContent): PartialConfig {
     ...(content.allow_network !== undefined && { allowNetwork: content.allow_network }),
     ...(content.allow_execresult !== undefined && { allowExecresult: content.allow_execresult }),
     ...(content.refuse_downgrade !== undefined && { refuseDowngrade: content.refuse_downgrade }),
+    ...(content.refuse_outdated_release !== undefined && { refuseOutdatedRelease: content.refuse_outdated_release }),
     ...(content.embedded !== undefined && { embedded: content.embedded }),
   };
 }

@@ -40,6 +40,7 @@ export async function effectiveSettings(init: ConfigInit): Promise<readonly Sett
   const effective: Fields = {
     allowNetwork: false,
     refuseDowngrade: false,
+    refuseOutdatedRelease: false,
     fencing: null,
     ...config,
     ...agent,

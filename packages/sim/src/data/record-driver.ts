@@ -84,7 +84,6 @@ export class RecordDriver {
     this.#agent.whenAwake(() => {
       this.machines.exchange.onPeerUp(host);
       this.#report(host);
-      this.machines.readiness.onPeerUp(host, true);
     });
   }
 

@@ -9,7 +9,7 @@ import { devicePath, slots, type VolumeResource } from "./drbd-resource-file.ts"
 import type { JobPromotions } from "./job-promotions.ts";
 import { requireResource } from "./local-replicas.ts";
 import { allocatedBytes } from "./logical-volumes.ts";
-import { ifOlderHost, MirroredVolumes, type ReplicaHosts } from "./mirrored-volumes.ts";
+import { MirroredVolumes, type ReplicaHosts } from "./mirrored-volumes.ts";
 import type { VolumeMark } from "./owner-mark.ts";
 import { bytesPerSecondOf, type OpenVolume, type Progress } from "./transfer.ts";
 import type { Capabilities, Space, Volumes } from "./volumes.ts";
@@ -58,8 +58,8 @@ export class DrbdVolumes implements Volumes {
   async create(name: string, bytes: number, { fleet: _, ...mark }: VolumeMark, progress: Progress): Promise<void> {
     const resource = await this.mirror.newResource(name, bytes, mark);
     // Erasing can take hours, and only then would DRBD try to connect.
-    const links = await this.mirror.onEach("probeLink", resource).catch(ifOlderHost);
-    if (links?.some(({ isConnected }) => isConnected) === false)
+    const links = await this.mirror.onEach("probeLink", resource);
+    if (!links.some(({ isConnected }) => isConnected))
       throw new AgentError("REFUSED", `${this.mirror.hosts.join(" and ")} cannot connect; ${closedPorts}`);
     await this.#erasing("createReplica", resource, progress);
     await until(resource, /cs:Connected/, `its replicas do not connect; ${closedPorts}`);

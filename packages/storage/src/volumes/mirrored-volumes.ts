@@ -95,7 +95,7 @@ export class MirroredVolumes {
 
   /** Frees the extensions of an interrupted growth. Returns false if a host states the new size, which both then must. */
   async abandonGrowth(name: string, bytes: number): Promise<boolean> {
-    await this.onEach("shrinkReplica", { pool: this.#pool, name }).catch(ifOlderHost);
+    await this.onEach("shrinkReplica", { pool: this.#pool, name });
     return (await this.replicas(name)).every(({ resource }) => (resource?.bytes ?? 0) < bytes);
   }
 
@@ -142,9 +142,4 @@ export class MirroredVolumes {
     await Promise.allSettled(calls);
     return Promise.all(calls);
   }
-}
-
-/** A host of release 0.4.0 answers a call that it lacks with this code, which these calls otherwise do not use. */
-export function ifOlderHost(error: unknown): undefined {
-  if (!(error instanceof AgentError && error.code === "NOT_FOUND")) throw error;
 }

@@ -40,7 +40,6 @@ export const replicaCalls = {
   /** Recreates what is missing. DRBD fills a replica with new metadata from its peer, and never the reverse. */
   restoreReplica: [resourceSchema, nothing],
   removeReplica: [named, nothing],
-  // Hosts of release 0.4.0 lack the following calls.
   /** Both hosts run it at once. It shows whether a connection on the resource's port succeeds in either direction. */
   probeLink: [resourceSchema, z.object({ isConnected: z.boolean() })],
   /** `fraction` is absent unless the replica is being erased. With `stop`, the call that erases it fails. */

@@ -6,7 +6,7 @@
 
 import { ownedGuestsPath, readOwnedGuests } from "@berth/dead-man/owned-guests";
 import { doctorDomains, hookProof } from "@berth/model";
-import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { reasonOf } from "@berth/runtime/agent-error";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import { isPromisedUuid, readPromisedGuests } from "../../store/promised-guests-file.ts";
 import { agentClient } from "../client.ts";
@@ -48,11 +48,7 @@ export async function requestHookVerdict({
   const deadlineMs = isNamed ? verdictDeadlineMs : unnamedDeadlineMs;
   const client = agentClient({ socketPath: agent.socketPath, deadlineMs });
   try {
-    return await client.hook(guest, operation, xml).catch((error: unknown) => {
-      // An agent of an older release rejects the `xml` field, so retry without it.
-      if (xml === undefined || !(error instanceof AgentError) || error.code !== "OPERATION_INVALID") throw error;
-      return client.hook(guest, operation);
-    });
+    return await client.hook(guest, operation, xml);
   } catch (error) {
     return verdictFromFiles(guest, uuid, reasonOf(error), stateDir);
   }

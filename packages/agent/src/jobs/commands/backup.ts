@@ -5,14 +5,12 @@ import type { BackupAccess, FleetAccess } from "../../operations/fleet-access.ts
 import { refusal } from "../../operations/host-checks.ts";
 import { name } from "../../operations/operation.ts";
 import { commandRow, onGuest, pathField, planTask } from "./guest-command.ts";
-import { requireUpgraded } from "./pools.ts";
 import { guestHosts, RemoteGuest } from "./remote-guest.ts";
 
-/** @throws AgentError REFUSED unless every member knows the jobs of backups, and this host can read them */
+/** @throws AgentError REFUSED unless this host can read backups */
 export async function requireBackups(fleet: FleetAccess): Promise<BackupAccess> {
-  await requireUpgraded("this command", fleet, "", "backups");
   const [{ self }, { up }] = [await fleet.snapshot(), await guestHosts(fleet)];
-  if (fleet.backups === undefined) throw refusal(`the release on ${self} has no backups`, "Upgrade Berth there.");
+  if (fleet.backups === undefined) throw refusal("only an agent can read backups");
   if (!up.includes(self)) throw refusal(`${self} is a witness or an observer`, "Run this on a host that runs guests.");
   return fleet.backups;
 }

@@ -3,7 +3,6 @@ import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import type { FleetAccess } from "../../operations/fleet-access.ts";
 import { commandRow, onGuest, type PlanContext, type PlannedCommand } from "./guest-command.ts";
-import { knowsPools } from "./pools.ts";
 import { asRefusal, definingHosts, findKeptDisks, guestHosts, RemoteGuest } from "./remote-guest.ts";
 
 const command = onGuest("delete", { disks: z.boolean().optional(), foreign_volumes: z.boolean().optional() });
@@ -31,7 +30,7 @@ async function planDelete(
   const plan = await guest?.plan({ kind: "delete-disks" });
   const task = plan && ({ kind: "delete-disks", paths: plan.paths ?? [], epoch: plan.epoch } as const);
   const removal = { kind: "delete-volumes", foreign } as const;
-  const volumes = guest && (await knowsPools(guest.host, fleet)) ? await guest.plan(removal) : undefined;
+  const volumes = await guest?.plan(removal);
   const { places = [], epoch } = volumes ?? {};
   const { away: without } = await guestHosts(fleet);
   return {

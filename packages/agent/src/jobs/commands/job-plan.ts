@@ -31,10 +31,8 @@ export const jobPlanSchema = z.object({
   subject: subjectSchema.describe("What the job would destroy, replace or change."),
   confirmation: z.string().describe("As `plan` of a request, this token binds the job to what the dry run has shown."),
   effects: z.array(effectSchema).readonly().describe("The changes that the running guest is to take."),
-  checked: z
-    .literal(true)
-    .optional()
-    .describe("Absent if the agent, of release 0.4.0, has not checked images and links."),
+  /** @until 0.7.0: the CLI of 0.5.0 repeats the checks of images and links if this field is absent. */
+  checked: z.literal(true).describe("The agent has checked the images and links."),
   policy: z
     .object({
       entry: z.string().nullable(),

@@ -6,8 +6,6 @@ import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import type { ImageRequest } from "@berth/storage";
 import type { NewGuest } from "../../converge/new-guest-schema.ts";
 import type { FleetAccess } from "../../operations/fleet-access.ts";
-import { refusal } from "../../operations/host-checks.ts";
-import { membersWithout } from "../../operations/member-checks.ts";
 import { firstLink, type GuestLink, linksOf } from "../../policy/guest-links.ts";
 import { isSharedPath } from "../../policy/shared-path.ts";
 import { checkImage } from "./image-checks.ts";
@@ -45,9 +43,6 @@ function fileOf(device: XmlElement): ImageRequest | undefined {
 export async function checkOnHosts(guest: NewGuest, fleet: FleetAccess): Promise<readonly string[]> {
   const [subject, devices, snapshot] = [{ name: guest.name, fleet }, parseDevices(guest), await fleet.snapshot()];
   const { promises, guarded } = snapshot.policy;
-  const older = guest.ip !== undefined && hasOutsideGateway(guest) ? membersWithout("inspections", snapshot) : [];
-  if (older.length > 0)
-    throw refusal(`the release on ${older.join(", ")} refuses a gateway outside the subnet`, "Upgrade Berth there.");
   const warnings: string[] = [];
   for (const file of devices.flatMap((device) => fileOf(device) ?? []))
     warnings.push(...(await checkImage(file, subject)).warnings);

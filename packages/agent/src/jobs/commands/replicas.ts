@@ -5,7 +5,7 @@ import type { FleetAccess } from "../../operations/fleet-access.ts";
 import { refusal } from "../../operations/host-checks.ts";
 import { name } from "../../operations/operation.ts";
 import { commandRow, onGuest, type PlannedCommand, type PlannedStep, planTask } from "./guest-command.ts";
-import { poolHost, requireUpgraded } from "./pools.ts";
+import { poolHost } from "./pools.ts";
 import { RemoteGuest } from "./remote-guest.ts";
 
 const repair = onGuest("repair-replicas", {
@@ -29,10 +29,8 @@ export const repairReplicas = commandRow({
     const { pools = new Map() } = await fleet.snapshot();
     const isGuest = (await fleet.guests()).some((each) => each.name === guest);
     if (scope === "pool" || (scope === undefined && !isGuest && pools.has(guest))) {
-      await requireUpgraded("the repair of a whole pool", fleet, "Or repair each guest by its name.");
       return onPool(guest, { kind: "repair-replicas", pool: guest, from }, fleet);
     }
-    if ((from ?? scope) !== undefined) await requireUpgraded("this repair", fleet);
     const task = { kind: "repair-replicas", of: guest, from } as const;
     try {
       const found = await RemoteGuest.find(guest, fleet);
@@ -41,7 +39,6 @@ export const repairReplicas = commandRow({
       // A template has never run, so no host is its own.
       const hasRun = (await fleet.details(guest))[0]?.host;
       if (!isGuest || hasRun || !(error instanceof AgentError)) throw error;
-      await requireUpgraded("the repair of a guest that has never run", fleet);
       let result: PlannedCommand | undefined;
       for (const [pool, { type }] of pools)
         if (type === "drbd" && !result?.steps[0]?.paths?.length) result = await onPool(pool, task, fleet);
@@ -60,7 +57,6 @@ export const verifyReplicas = commandRow({
   guests: ({ pool }) => [`comparison/${pool}`],
   steps: () => ["verify-replicas"],
   async plan({ pool }, { fleet }) {
-    await requireUpgraded("`berth pool verify`", fleet);
     return onPool(pool, { kind: "verify-replicas", pool }, fleet);
   },
 });

@@ -7,7 +7,7 @@ import { refusal } from "../../operations/host-checks.ts";
 import { name } from "../../operations/operation.ts";
 import { commandRow, onGuest, type PlanContext, type PlannedCommand, planTask } from "./guest-command.ts";
 import { type Effect, effectSentences, hasEffect } from "./hardware-effects.ts";
-import { planMove, requireUpgraded } from "./pools.ts";
+import { planMove } from "./pools.ts";
 import { RemoteGuest } from "./remote-guest.ts";
 
 const mebibyte = 1024 ** 2;
@@ -66,7 +66,6 @@ async function plan(
 
 async function planBringUp({ name, host, fleet }: RemoteGuest, hasOtherChanges: boolean): Promise<PlannedCommand> {
   if (hasOtherChanges) throw refusal("--up cannot be combined with other changes", "Use two commands.");
-  await requireUpgraded("--up", fleet, "Or use `berth policy edit`.", "backups");
   const promised = (await fleet.guests()).find((each) => each.name === name)?.promised;
   if (promised === "delete") throw refusal(`${name} is being deleted`, "`berth restore` brings a deleted guest back.");
   return promised === "down"

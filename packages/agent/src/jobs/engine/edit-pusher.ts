@@ -82,7 +82,7 @@ export class EditPusher {
     const result = { digest, from: self, unchanged: edited.isUnchanged, first_edit: edited.isFirstEdit };
     if (edited.isUnchanged) return { ...result, number: edited.number };
     const signer = await this.signer();
-    await requireDeliverable(edited.push, signer, stateDir, fleet.rollout);
+    requireDeliverable(edited.push, signer);
     const request = { version: 1, act: "policy push", operator, entry, bundle, digest, after } as const;
     const signing =
       signer === undefined

@@ -17,11 +17,11 @@ import { shortId } from "../../status/items/job-items.ts";
 import { guestItemsByName } from "../../status/views/fleet-guests.ts";
 import { reachabilityByHost } from "../../status/views/reachability.ts";
 import type { TaskDependencies } from "../tasks/task-context.ts";
+import { abandonedStep } from "./abandoned-step.ts";
 import type { JobRpc } from "./job-rpc.ts";
 import { failureOf, type GuestJob, type JobStep } from "./job-schema.ts";
 import type { JobStore } from "./job-store.ts";
 import { JobTurn, type StepHandler } from "./job-turn.ts";
-import { olderTaskStep } from "./older-task-step.ts";
 import { type JobPusher, policySteps } from "./policy-steps.ts";
 import { powerSteps } from "./power-steps.ts";
 import { taskStep } from "./task-step.ts";
@@ -102,15 +102,14 @@ export class JobEngine implements Service {
 
   #handlerOf({ taskHost }: GuestJob, { kind, task }: JobStep): StepHandler {
     const { fleet, jobSigning } = this.#deps;
-    if (task !== undefined)
-      return taskHost === undefined ? taskStep(this.#deps, task) : olderTaskStep(fleet, taskHost, task);
+    if (task !== undefined) return taskHost === undefined ? taskStep(this.#deps, task) : abandonedStep(taskHost);
     const handlers = { ...powerSteps(fleet), ...policySteps(fleet, jobSigning) };
     return handlers[kind as keyof typeof handlers];
   }
 
   #hostsOf(guest: string, snapshot: AgentSnapshot): GuestHosts {
     const candidates = [...reachabilityByHost(snapshot).values()]
-      .filter(({ self, isReachable, peer }) => self || (isReachable && peer?.features.includes("jobs")))
+      .filter(({ isReachable }) => isReachable)
       .flatMap(({ host, member }) => (member?.hypervisor && member.role !== "observer" ? host : []));
     const recordedBy = this.#deps.records.get(guest)?.host;
     return {

@@ -1,7 +1,6 @@
 /** Gives `@berth/records/jobs` its calls to other hosts. */
 import type { HostId } from "@berth/claims";
 import type { JobPeers } from "@berth/records/jobs/job-peers";
-import { conditionOf } from "@berth/runtime/agent-error";
 import type { Membership } from "../../core/host-context.ts";
 import { taskOf } from "../../core/tasks.ts";
 import type { JobRpc } from "./job-rpc.ts";
@@ -11,18 +10,14 @@ export function jobPeers(self: HostId, membership: Membership, jobRpc: JobRpc): 
   return {
     hosts: () =>
       membership.members.members.flatMap(({ hostId, role }) => (role === "observer" || hostId === self ? [] : hostId)),
-    vote: (host, job, promise) => taskOf(() => jobRpc.call(host, "vote", { job, promise }).catch(ignoreOlder)),
+    vote: (host, job, promise) => taskOf(() => jobRpc.call(host, "vote", { job, promise })),
     read: (host, id) =>
       taskOf(async () => {
         const { progress, ...entry } = await jobRpc.call(host, "read", { id });
         return { ...entry, mayBeWorking: progress !== undefined };
       }),
-    unfinished: (host) => taskOf(async () => (await jobRpc.call(host, "unfinished", {}).catch(ignoreOlder))?.ids ?? []),
-    list: (host, afterId) => taskOf(() => jobRpc.call(host, "list", { afterId }).catch(ignoreOlder)),
+    unfinished: (host) => taskOf(async () => (await jobRpc.call(host, "unfinished", {})).ids),
+    list: (host, afterId) => taskOf(() => jobRpc.call(host, "list", { afterId })),
     endedRun: (voter, host) => taskOf(async () => (await jobRpc.call(voter, "endedRun", { host })).run),
   };
-}
-
-function ignoreOlder(error: unknown): undefined {
-  if (conditionOf(error) !== "CALL_UNKNOWN") throw error;
 }

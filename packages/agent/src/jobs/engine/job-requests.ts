@@ -9,7 +9,6 @@ import { checkJob, requireJobQuorum } from "../../operations/check-request.ts";
 import type { FleetAccess } from "../../operations/fleet-access.ts";
 import { refuseDuringJob } from "../../operations/guest-checks.ts";
 import { notFound, refusal } from "../../operations/host-checks.ts";
-import { membersWithout } from "../../operations/member-checks.ts";
 import { anonymous, type Operations } from "../../operations/operations.ts";
 import { type JobItem, shortId } from "../../status/items/job-items.ts";
 import {
@@ -70,7 +69,7 @@ export class JobRequests implements JobApi {
   }
 
   async submit(request: JobRequest): Promise<JobItem> {
-    const { fleet, home, jobRpc, jobStore } = this.#deps;
+    const { home, jobRpc, jobStore } = this.#deps;
     const earlier = jobStore.replica.get(request.id ?? idIn(request.plan) ?? "");
     if (earlier !== undefined) {
       if (earlier.command === commandText(request.command)) return this.get(earlier.id);
@@ -82,8 +81,6 @@ export class JobRequests implements JobApi {
     const { plan, job } = await this.#plan(request);
     if (jobStore.replica.get(job.id) !== undefined) return this.get(job.id);
     const host = (job.steps.some(({ task }) => task !== undefined) && plan.host) || home.self;
-    if (host !== home.self && membersWithout("jobs", await fleet.snapshot()).includes(host))
-      return jobItem(await this.accept({ ...job, taskHost: host }, home.self));
     if (host !== home.self) await this.#audit(job, home.self, `ask ${host} to `);
     const { job: started } = await jobRpc.call(host, "start", { job });
     await jobStore.learn(started);
@@ -143,7 +140,7 @@ export class JobRequests implements JobApi {
       const { plan, job } = await planJob({ ...request, command, id, operator }, fleet, async () => config);
       checkJob(job, snapshot, plan.effects.length > 0);
       if (plan.policy === undefined) return { plan, job };
-      await requireDeliverable(plan.policy, signer, home.stateDir, fleet.rollout);
+      requireDeliverable(plan.policy, signer);
       return { plan, job: signer === undefined ? { ...job, grant: jobSigning.grant(job) } : job };
     });
   }

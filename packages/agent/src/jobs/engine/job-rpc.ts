@@ -30,7 +30,7 @@ const calls = {
   ...backupCalls,
   vote: [
     withJob.extend({ promise: ballotSchema.optional() }),
-    entrySchema.extend({ isAccepted: z.boolean(), countsIn: z.int().optional() }),
+    entrySchema.extend({ isAccepted: z.boolean(), countsIn: z.int() }),
   ],
   unfinished: [nothing, z.object({ ids: z.array(z.string()) })],
   list: [
@@ -65,7 +65,7 @@ const timeoutsMs: Partial<Record<keyof typeof calls, number>> = {
 
 export type JobRpc = Rpc<typeof calls, "job-call", "job-answer">;
 
-/** A handler's error reaches the caller with its code. A peer of an earlier release gives the condition CALL_UNKNOWN. */
+/** A handler's error reaches the caller with its code. */
 export function createJobRpc(
   network: Pick<NoticeChannel, "sendNotice"> & Pick<PeerNetwork, "self" | "onPeerDown">,
 ): JobRpc {
@@ -83,8 +83,6 @@ export function createJobRpc(
         if (failure !== undefined) throw errorOf(failureSchema.parse(failure));
         return body;
       }
-      if (outcome.kind === "dropped" && outcome.reason === "unsupported")
-        throw new AgentError("OPERATION_INVALID", `the release on ${host} has no jobs`, { condition: "CALL_UNKNOWN" });
       throw new AgentError("AGENT_UNREACHABLE", `${host} is not responding`);
     },
   });

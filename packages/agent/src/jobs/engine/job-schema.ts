@@ -65,7 +65,7 @@ export const jobSchema = ballotSchema.extend({
   afterPolicy: count,
   /** The fleet key's signature of the job's edits, if its origin has that key. */
   grant: text.optional(),
-  /** The guest's host, if it runs release 0.3.0 and the job's tasks are therefore sent there. */
+  /** Only in a job that an earlier release has stored: the host of release 0.3.0 that performed its tasks. */
   taskHost: text.optional(),
   serial: count,
   phase: z.enum(["forward", "backward", "done", "undone", "failed"]),

@@ -1,25 +1,19 @@
-import { randomUUID } from "node:crypto";
 import type { Host } from "@berth/claims";
-import { AgentError } from "@berth/runtime/agent-error";
 import type { HostContext } from "../../core/host-context.ts";
 import { authoriseCallTo } from "../../operations/check-request.ts";
 import type { FleetAccess } from "../../operations/fleet-access.ts";
 import type { FleetDetails } from "../../operations/fleet-details.ts";
 import type { Operations, SnapshotSource } from "../../operations/operations.ts";
 import type { PolicySigning } from "../../operations/policy-signing.ts";
-import { isUnderWay } from "../../status/items/job-items.ts";
 import { guestItems } from "../../status/views/fleet-guests.ts";
 import { claimItems, hostItems } from "../../status/views/fleet-hosts.ts";
 import type { RecordStore } from "../../store/record-store.ts";
-import { authorizeTasks, type GuestTasks } from "../tasks/guest-tasks.ts";
+import type { GuestTasks } from "../tasks/guest-tasks.ts";
 import { type InspectionDependencies, serveInspections } from "../tasks/inspections.ts";
-import { taskText } from "../tasks/plan-task.ts";
-import { refusal } from "../tasks/task-context.ts";
 import { JobEngine } from "./job-engine.ts";
 import { JobList } from "./job-list.ts";
 import { JobRequests } from "./job-requests.ts";
 import type { JobRpc } from "./job-rpc.ts";
-import { newJob } from "./job-schema.ts";
 import { JobSigning } from "./job-signing.ts";
 import { JobStore } from "./job-store.ts";
 
@@ -39,7 +33,6 @@ export function createJobServices(deps: Dependencies, source: SnapshotSource) {
   const parts = { ...stored, jobSigning: new JobSigning(stored), jobList: new JobList(stored) };
   const jobEngine = new JobEngine(parts, source);
   const requests = new JobRequests({ ...parts, jobEngine });
-  serveTaskCalls(deps, requests, jobEngine);
   serveInspections(deps);
   deps.backups.openJobs = () => parts.jobStore.unfinished;
   return {
@@ -53,7 +46,7 @@ export function createJobServices(deps: Dependencies, source: SnapshotSource) {
 }
 
 function ownFleetAccess(
-  { backups, details, guestTasks, moves, operations, policySigning }: Dependencies,
+  { backups, details, moves, operations, policySigning }: Dependencies,
   source: SnapshotSource,
 ): FleetAccess {
   return {
@@ -66,7 +59,7 @@ function ownFleetAccess(
     details: (guest) => details.of([guest], source.snapshot(), { maxAgeMs: 0, waitMs: 0 }),
     async guestCall(host, call, request) {
       authoriseCallTo(host, source.rollout?.() ?? source.snapshot());
-      return guestTasks.send(host, call, request);
+      return moves.rpc.call(host, call, request);
     },
     async inspect(host, call, request) {
       authoriseCallTo(host, source.rollout?.() ?? source.snapshot());
@@ -75,36 +68,4 @@ function ownFleetAccess(
     operate: (request) => operations.submit(request),
     signPolicy: (policy) => policySigning.request(policy),
   };
-}
-
-/** The commands of release 0.3.0 start and follow single tasks. Each becomes a job of one step. */
-function serveTaskCalls(deps: Dependencies, requests: JobRequests, engine: JobEngine): void {
-  const { moves, home } = deps;
-  moves.rpc.register({
-    async startTask(origin, { guest, task, operator }) {
-      authorizeTasks(deps, origin);
-      // Release 0.4.0 passes this call on without a token, and release 0.3.0 has no such task.
-      if (task.kind === "delete-volumes")
-        throw new AgentError("NOT_AUTHORISED", "only a job deletes volumes; use `berth pool delete-volume` as root");
-      const plan = await moves.rpc.call(home.self, "planTask", { guest, task });
-      if (plan.needsStop) throw refusal(`${guest} is running; stop it first`);
-      const steps = [{ kind: task.kind, task, paths: [...(plan.paths ?? []), ...(plan.places ?? [])] }];
-      const job = newJob({
-        id: randomUUID(),
-        guests: [guest],
-        steps,
-        command: taskText(guest, task),
-        operator,
-        origin,
-        afterPolicy: 0,
-      });
-      return { ...plan, id: (await requests.accept(job, origin)).id };
-    },
-    async followTask(from, { id, cancel }) {
-      authorizeTasks(deps, from);
-      const job = await requests.get(id);
-      if (cancel) engine.cancel(job.id);
-      return { done: !isUnderWay(job), fraction: job.progress ?? undefined, failure: job.error?.message };
-    },
-  });
 }

@@ -2,7 +2,7 @@ import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { smallBundleCharsMax } from "@berth/p2p/schemas/policy-schema";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { PolicyContent } from "../../policy/rollout/policy-bundle.ts";
-import { newestDocument, storedNumbers } from "../../policy/rollout/policy-history.ts";
+import { storedNumbers } from "../../policy/rollout/policy-history.ts";
 import type { RolloutSnapshot } from "../../status/agent-snapshot.ts";
 
 /** Returns why this host may lack the newest policy. Extending an outdated one would drop a peer's later push. */
@@ -26,35 +26,16 @@ export function refuseCanary(newest: PolicyDocument | undefined): void {
 
 /**
  * @param signer the host that would sign for this one
- * @throws AgentError OPERATION_FAILED if the policy is too large to reach the signer or a host of an earlier release
+ * @throws AgentError OPERATION_FAILED if the policy is too large to reach the signer
  */
-export async function requireDeliverable(
-  content: PolicyContent,
-  signer: string | undefined,
-  stateDir: string,
-  snapshot: () => Promise<RolloutSnapshot>,
-): Promise<void> {
-  if (!isLarge(content)) return;
-  const size = `the policy has ${Math.ceil(content.bundle.length / 1_000)} kB compressed`;
-  const limit = `${smallBundleCharsMax / 1_000} kB`;
-  if (signer !== undefined)
-    throw new AgentError("OPERATION_FAILED", `${size}, and another host signs at most ${limit}`, {
+export function requireDeliverable({ bundle }: PolicyContent, signer: string | undefined): void {
+  if (signer === undefined || bundle.length <= smallBundleCharsMax) return;
+  const size = `the policy has ${Math.ceil(bundle.length / 1_000)} kB compressed`;
+  throw new AgentError(
+    "OPERATION_FAILED",
+    `${size}, and another host signs at most ${smallBundleCharsMax / 1_000} kB`,
+    {
       remedy: `Run the command on ${signer}.`,
-    });
-  if (isLarge(newestDocument(stateDir))) return;
-  const { peers, self } = await snapshot();
-  const doubtful = peers
-    .filter(
-      ({ member, features }) =>
-        member.hostId !== self && member.role !== "observer" && !features.includes("policy-parts"),
-    )
-    .map(({ member }) => member.hostId);
-  if (doubtful.length > 0)
-    throw new AgentError("OPERATION_FAILED", `${size}, and ${doubtful.join(", ")} may accept only ${limit}`, {
-      remedy: "For the first policy of this size, every host must be upgraded and reachable.",
-    });
-}
-
-function isLarge(content: PolicyContent | undefined): boolean {
-  return (content?.bundle.length ?? 0) > smallBundleCharsMax;
+    },
+  );
 }

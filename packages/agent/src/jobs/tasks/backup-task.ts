@@ -36,7 +36,6 @@ import { BackupImages } from "@berth/storage/backups";
 import { readFirmwareFiles } from "../../backups/firmware-files.ts";
 import { type KnownGuest, whyNotInPlain, whyUnsupported } from "../../backups/guest-identity.ts";
 import { seal, tpmContext } from "../../backups/recovery-key.ts";
-import { watchReleasedScript } from "../../backups/released-script.ts";
 import { digestOf, type SavedGuest, savedFiles, savedPromiseSchema } from "../../backups/saved-guest.ts";
 import { promiseOf } from "../../core/tasks.ts";
 import { nextDefinition } from "../../guests/definitions/next-definition.ts";
@@ -97,16 +96,15 @@ function whyYield(deps: TaskDependencies, guest: GuestId): string | undefined {
   return isSettled ? undefined : `${guest} is starting, stopping or moving; see \`berth explain ${guestWord(guest)}\``;
 }
 
-/** Makes the backup yield to a job, a start or a move, to a change of the promise, and to the released script. */
+/** Makes the backup yield to a job, a start, a move or a change of the promise. */
 async function watch({ deps, guest }: Subject, promise: GuestPromise, ended: AbortSignal): Promise<void> {
-  const [isScriptDue, isOwned] = [watchReleasedScript(guest), deps.ownership.owns(guest)];
+  const isOwned = deps.ownership.owns(guest);
   for (let seen = deps.policy.promises.get(guest); !ended.aborted; await delay(watchMs)) {
     const now = deps.policy.promises.get(guest);
     const why =
       whyYield(deps, guest) ??
       (isOwned !== deps.ownership.owns(guest) ? `${guest} was started or stopped` : undefined) ??
-      (now !== seen && (!now || statedText(now) !== statedText(promise)) ? "its promise has changed" : undefined) ??
-      (isOwned && (await isScriptDue()) ? "the script backup-guests comes first" : undefined);
+      (now !== seen && (!now || statedText(now) !== statedText(promise)) ? "its promise has changed" : undefined);
     if (why !== undefined && !ended.aborted) return deps.exports.interrupt(guest, why);
     seen = now;
   }

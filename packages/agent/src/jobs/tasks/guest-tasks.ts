@@ -7,29 +7,17 @@ import { isFound } from "@berth/records/disks";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { readHypervisor } from "../../converge/import-guests.ts";
 import { definedXml, firstDefinition } from "../../guests/definitions/next-definition.ts";
-import { type GuestCall, type GuestTask, guestCalls, type SnapshotItem } from "../../guests/guest-calls.ts";
+import { type GuestCall, guestCalls, type SnapshotItem } from "../../guests/guest-calls.ts";
 import { LocalDetails } from "../../guests/guest-details.ts";
-import { appendAuditAsync } from "../../membership/audit-trail.ts";
 import type { CallRequest, CallResponse } from "../../migration/calls.ts";
 import { localImageUsers } from "./image-users.ts";
 import { keptDisks } from "./kept-disks.ts";
 import { listNativeSnapshots, nativeImagesOf } from "./native-snapshots.ts";
-import { taskText, withPlannedTask } from "./plan-task.ts";
+import { withPlannedTask } from "./plan-task.ts";
 import { listSnapshots, SnapshotCheck } from "./snapshot-integrity.ts";
 import { guestHosts, inspect, openImages, redefine, refusal, type TaskDependencies } from "./task-context.ts";
 
-/** The tasks that a client of release 0.3.0 starts itself, apart from the deletion of disks. */
-const standaloneTasks: readonly GuestTask["kind"][] = [
-  "grow-disk",
-  "create-disk",
-  "use-disk",
-  "clone",
-  "create-snapshot",
-  "revert-snapshot",
-  "delete-snapshot",
-];
-
-/** Serves the calls of `guest-calls.ts` that change no disk, and sends all of them for this host's commands. */
+/** Serves the calls of `guest-calls.ts`, which change no disk, and sends them for the API's clients. */
 export class GuestTasks {
   readonly #deps: TaskDependencies;
   readonly #details: LocalDetails;
@@ -62,43 +50,13 @@ export class GuestTasks {
     });
   }
 
-  /** Sends a call of the API's client. Only a job, with all its checks, may destroy data. */
-  async call<Name extends GuestCall>(
-    host: HostId,
-    call: Name,
-    request: CallRequest<Name>,
-  ): Promise<CallResponse<Name>> {
-    const kind = call === "startTask" ? (request as CallRequest<"startTask">).task.kind : undefined;
-    if (kind !== undefined && !standaloneTasks.includes(kind))
-      throw new AgentError("NOT_AUTHORISED", `the task ${kind} cannot be started alone: only a job can perform it`, {
-        remedy: "Use the guest command, or POST /v1/jobs.",
-      });
-    return this.send(host, call, request);
-  }
-
-  async send<Name extends GuestCall>(
-    host: HostId,
-    call: Name,
-    request: CallRequest<Name>,
-  ): Promise<CallResponse<Name>> {
-    const { home, moves } = this.#deps;
-    if (call === "startTask" && host !== home.self) await this.#audit(request as CallRequest<"startTask">, host);
-    return moves.rpc.call(host, call, request);
+  call<Name extends GuestCall>(host: HostId, call: Name, request: CallRequest<Name>): Promise<CallResponse<Name>> {
+    return this.#deps.moves.rpc.call(host, call, request);
   }
 
   /** A task may have changed the size of an image. */
   forgetSizes(): void {
     this.#details.forgetSizes();
-  }
-
-  #audit({ guest, task, operator }: CallRequest<"startTask">, host: HostId): Promise<void> {
-    const entry = {
-      at: new Date().toISOString(),
-      operator,
-      act: `ask ${host} to ${taskText(guest, task)}`,
-      reason: `requested on ${this.#deps.home.self}`,
-    };
-    return appendAuditAsync(this.#deps.home.stateDir, entry);
   }
 
   async #snapshots(guest: GuestId): Promise<CallResponse<"snapshots">> {

@@ -24,7 +24,8 @@ const judged: readonly Requirement["kind"][] = [
 ];
 
 /**
- * Asks the host that runs the guest now, which need not be the job's. A host of release 0.5.0 lacks the call.
+ * Asks the host that runs the guest now, which need not be the job's.
+ * @until 0.7.0: a host of release 0.5.0 lacks the call, and is not checked.
  * @param next the definition with which the guest is to start again
  * @throws AgentError if the guest's shutdown would free the last copy of an image, or leave it off
  */

@@ -48,10 +48,6 @@ export class FleetLinks {
     return isPeerLost(this.#peer(host));
   }
 
-  supportsMigration(host: HostId): boolean {
-    return this.#peer(host)?.features.includes("moves") === true;
-  }
-
   async admit(id: string, from: HostId, sockets: Tunnel["sockets"]): Promise<MigrationEndpoint> {
     const { address, port } = this.#init.settings;
     const addresses = address === "" ? hostsOf(await usableAddresses(this.#init.listen)) : [address];

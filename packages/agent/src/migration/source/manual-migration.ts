@@ -4,7 +4,6 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { MigrationDriver } from "@berth/drivers/migration-driver";
 import { guestWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
-import { legacyObstacleCode } from "../../core/legacy-text.ts";
 import { offeredDisks } from "../disks/disk-images.ts";
 import { refuseIfAwaitingDisk } from "./awaited-disk.ts";
 import { readCheckpoints } from "./carry-checkpoints.ts";
@@ -25,8 +24,7 @@ export async function followManualMigration(
   const disks = await offeredDisks((await mover.describe()).disks);
   // Refuse unshared disks: after a failure, no host could tell which of the two files is the guest's disk.
   const { lacksDisk, obstacle } = await context.rpc.call(to, "examine", { guest, disks }, signal);
-  if (obstacle !== undefined && (obstacle.code ?? legacyObstacleCode(obstacle.why)) === "BACKING_IMAGE")
-    throw new AgentError("OPERATION_INVALID", `on ${to}: ${obstacle.why}`);
+  if (obstacle?.code === "BACKING_IMAGE") throw new AgentError("OPERATION_INVALID", `on ${to}: ${obstacle.why}`);
   if (lacksDisk)
     throw new AgentError(
       "OPERATION_INVALID",

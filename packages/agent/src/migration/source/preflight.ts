@@ -32,16 +32,9 @@ export async function preflight(
   const { links, rpc, self } = context;
   if (!links.isUp(to)) throw new AgentError("AGENT_UNREACHABLE", `${to} is unreachable`);
   refuseIfAwaitingDisk(context, guest);
-  const isOlder = !links.supportsMigration(to);
   // Do not access storage again that is known to hang at the destination.
-  const known = isOlder || kindOn(context, guest, to) === "unknown" ? bootObstacle(context, guest, to) : undefined;
+  const known = kindOn(context, guest, to) === "unknown" ? bootObstacle(context, guest, to) : undefined;
   if (known !== undefined) return { how: "stay", ...known };
-  if (isOlder)
-    return {
-      how: "boot",
-      why: `the release on ${to} does not support live migration`,
-      remedy: `upgrade Berth on ${to}`,
-    };
   const running = await mover.describe();
   const disks = await offeredDisks(running.disks);
   const there = await rpc.call(to, "examine", { guest, xml: running.xml, disks });
@@ -67,7 +60,7 @@ export async function preflight(
     return { how: "live", running, disks, copied, transport, acceptsHistory: there.acceptsHistory === true };
   }
   const lacksData = there.lacksDisk && context.startCheck.waiver(guest) === undefined;
-  // An older release does not distinguish obstacles to a live migration from those that also prevent a restart.
+  // Before a host's first report, an obstacle to a live migration may also prevent a restart.
   const isUncertain = !context.readiness.hasReported(to) && (there.obstacle !== undefined || there.lacksDisk);
   return { how: reported !== undefined || lacksData || isUncertain ? "stay" : "boot", ...obstacle };
 }

@@ -31,7 +31,6 @@ export const changeProfile = operation({
     if (name === snapshot.claims.config.profile.name) return { steps: [], unchanged: true };
     if (force !== true) refuseUnderStandby(snapshot.claims);
     requireVoters(snapshot, force === true);
-    requireUpgraded(members, snapshot);
     if (ignore_watchdog !== true) requireWatchdogs(profile, members, snapshot);
     return {
       steps: [{ kind, profile, ...(force === true && { force }) }],
@@ -56,20 +55,6 @@ function requireVoters(snapshot: AgentSnapshot, isForced: boolean): void {
   throw refusal(
     `the profile can change only while every voter is reachable; unreachable: ${absent.join(", ")}`,
     "Start the missing voters, or replace them with `berth fleet voters --set`.",
-  );
-}
-
-/**
- * Releases up to 0.2.0+500fbbe adopt a new profile, but could pause guests, and their voters do not protect old leases.
- */
-function requireUpgraded(members: readonly Reachability[], { watchdogs }: AgentSnapshot): void {
-  const isOld = ({ self, isReachable, peer }: Reachability) =>
-    self ? watchdogs === undefined : isReachable && peer?.features.includes("profiles") !== true;
-  const old = members.filter(isOld).map(({ host }) => host);
-  if (old.length === 0) return;
-  throw refusal(
-    `the agent on ${old.join(", ")} runs a release that cannot change profiles`,
-    "Finish the upgrade on every host, then try again.",
   );
 }
 

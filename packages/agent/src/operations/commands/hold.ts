@@ -100,11 +100,8 @@ function refuseUnfit(
   );
 }
 
-function whyAbsent({ host, self, isReachable, silence, peer }: Reachability): string | undefined {
-  if (!isReachable) return silence;
-  return self || peer?.features.includes("holds") === true
-    ? undefined
-    : `the release on ${host} does not support holds`;
+function whyAbsent({ isReachable, silence }: Reachability): string | undefined {
+  return isReachable ? undefined : silence;
 }
 
 function whyUnfit(on: Reachability, { claims }: AgentSnapshot): string | undefined {

@@ -1,8 +1,8 @@
 import { shutdownWithinMaxMs, stopOrder } from "@berth/claims";
 import { z } from "zod";
 import { guestItems } from "../../status/views/fleet-guests.ts";
-import { refusal, unreachableHosts } from "../host-checks.ts";
-import { membersWithout, requireVoters } from "../member-checks.ts";
+import { unreachableHosts } from "../host-checks.ts";
+import { requireVoters } from "../member-checks.ts";
 import { operation, text } from "../operation.ts";
 
 /** Neither a hold nor an unreachable host refuses a shutdown, because a battery does not wait. */
@@ -23,12 +23,6 @@ export const shutdown = operation({
     // The last host to run the command may find the other voters off already.
     if (snapshot.claims.shutdown?.fleet === undefined) requireVoters("shut the fleet down", "shutdown", snapshot);
     const left_out = unreachableHosts(snapshot);
-    const older = membersWithout("fleet-shutdown", snapshot).filter((host) => !left_out.includes(host));
-    if (older.length > 0)
-      throw refusal(
-        `the release on ${older.join(", ")} does not support a shutdown of the fleet`,
-        "upgrade first, or power off each host, beginning with those",
-      );
     const { levels } = stopOrder(snapshot.claims.guests);
     const stopping = guestItems(snapshot)
       .filter((copy) => copy.protected && (copy.state === "running" || copy.state === "paused"))

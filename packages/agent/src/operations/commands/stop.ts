@@ -1,14 +1,15 @@
-import { fitsOneMessage, type GuestId } from "@berth/claims";
+import type { GuestId } from "@berth/claims";
 import { isManagedType } from "@berth/model";
+import { oldestLevel } from "@berth/p2p/transport/protocol-names";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import { guestHold } from "../../membership/holds.ts";
-import { stoppedOf, stopsInForce } from "../../membership/stops.ts";
+import { stoppedOf } from "../../membership/stops.ts";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
 import { reachabilityByHost } from "../../status/views/reachability.ts";
 import { refuseDuringJob, requireGuest } from "../guest-checks.ts";
 import { refusal } from "../host-checks.ts";
-import { membersWithout, requireVoters } from "../member-checks.ts";
+import { requireLevel, requireVoters } from "../member-checks.ts";
 import { name, operation, text } from "../operation.ts";
 
 const yearSeconds = 366 * 86_400;
@@ -25,15 +26,9 @@ export const stop = operation({
   validate({ kind, guest, seconds, operator: by }, { snapshot }) {
     requireStoppable(guest, snapshot);
     requireVoters("stop guests", "stop", snapshot);
-    refuseOlderMembers(guest, snapshot);
+    // An outdated host that has a quorum without this one could start the guest again.
+    requireLevel(oldestLevel, "a stop", snapshot);
     if (stoppedOf(snapshot, guest) === undefined) requireReachableOwner(guest, snapshot);
-    const others = stopsInForce(snapshot.claims).filter((order) => order.guest !== guest);
-    const limited = membersWithout("stop-registers", snapshot);
-    if (limited.length > 0 && !fitsOneMessage([...others, { guest, by }]))
-      throw refusal(
-        `${others.length} guests are stopped, which is the limit of the release on ${limited.join(", ")}`,
-        'upgrade first, start one, or give it `environment_state => "down"` in policy',
-      );
     const end = seconds === undefined ? {} : { forMs: Math.round(seconds * 1_000) };
     return { steps: [{ kind, guest, by, ...end, stamp: snapshot.wallClockMs }] };
   },
@@ -52,8 +47,7 @@ export const start = operation({
     const steps = [{ kind: "stop", guest, by, forMs: 0, stamp: snapshot.wallClockMs } as const];
     if (isStopped) return { steps };
     // An unconfirmed stop may still be at one voter, or may not have reached this host. Only a ballot rules that out.
-    const isPossible =
-      guestHold(snapshot.claims, guest) === undefined && membersWithout("guest-power", snapshot).length === 0;
+    const isPossible = guestHold(snapshot.claims, guest) === undefined;
     return { steps: isPossible ? steps : [], unchanged: true };
   },
 });
@@ -68,15 +62,6 @@ function requireStoppable(guest: GuestId, snapshot: AgentSnapshot): void {
     throw refusal(`${guest} is of type ${promise.type} and runs on no host of the fleet`, inPolicy);
   if (view?.isInGossipMode === true || adverts.some(({ advert }) => advert.promised && advert.mode === "gossip"))
     throw refusal(`${guest} is in gossip mode, so a host that missed the stop would start it again`, inPolicy);
-}
-
-function refuseOlderMembers(guest: GuestId, snapshot: AgentSnapshot): void {
-  const older = membersWithout("guest-power", snapshot);
-  if (older.length === 0) return;
-  throw refusal(
-    `the release on ${older.join(", ")} does not support stops, and could start ${guest} again`,
-    'upgrade first, or set `environment_state => "down"` in policy',
-  );
 }
 
 function requireReachableOwner(guest: GuestId, snapshot: AgentSnapshot): void {

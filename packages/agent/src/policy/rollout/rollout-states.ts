@@ -8,7 +8,7 @@ import type { RolloutView } from "@berth/p2p/pushed-policy";
  * observer). `waits`: a trial is running on another host. `unheard`: the host is unreachable. `own`: no policy was
  * pushed.
  */
-export type RolloutState = "current" | "behind" | "refused" | "waits" | "unheard" | "too-old" | "own" | "keeps";
+export type RolloutState = "current" | "behind" | "refused" | "waits" | "unheard" | "own" | "keeps";
 
 export interface HostRollout {
   readonly host: HostId;
@@ -39,14 +39,6 @@ function stateOf(
   const peer = peers.find(({ member }) => member.hostId === host);
   if (host !== self && peer?.state !== "up") {
     return { host, state: "unheard", number, reason: "unreachable; it receives the newest policy when it returns" };
-  }
-  if (host !== self && peer?.features.includes("policy") !== true) {
-    return {
-      host,
-      state: "too-old",
-      number,
-      reason: "its release does not support pushed policy: it reads its own files",
-    };
   }
   if (!hypervisor) return { host, state: "keeps", number, reason: "a witness needs no policy, and only relays it" };
   if (newest === undefined) return { host, state: "own", number };

@@ -1,6 +1,5 @@
 /** Findings about guests that should run but are not seen running, and whether they return by themselves. */
 import { formatCount, shellWord } from "@berth/model";
-import { legacyIsNowhere } from "../../core/legacy-text.ts";
 import type { GuestItem, HostItem } from "../items/status-items.ts";
 import { type Survival, survivalJudge } from "../views/survival.ts";
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
@@ -202,9 +201,8 @@ function awaitsFirstReport({ status, guests }: FindingInput, unsure: readonly No
   };
 }
 
-/** An agent of an older release lacks `is_nowhere`, so fall back to the state text. */
-function isNowhere({ is_nowhere: reported, state }: NotRunning): boolean {
-  return reported ?? legacyIsNowhere(state);
+function isNowhere({ is_nowhere }: NotRunning): boolean {
+  return is_nowhere;
 }
 
 function notRunningText({ name, state, reason }: NotRunning): string {

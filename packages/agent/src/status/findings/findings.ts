@@ -75,6 +75,13 @@ export const findingRules = {
       "Read why the agent fails, and start it again. Until then its guests cannot be restarted, stopped or moved.",
     find: hosts.missingAgents,
   },
+  HOST_OUTDATED: {
+    level: "now",
+    alert: { of: "fleet", after: "1m" },
+    title: "Hosts with an outdated release",
+    whatToDo: "Install release 0.5.0 there, and then this one. A host without a lease pauses its guests.",
+    find: hosts.outdatedHosts,
+  },
   GUEST_UNSEEN: {
     level: "now",
     alert: { of: "fleet", after: "2m" },

@@ -1,5 +1,4 @@
 import { formatCount } from "@berth/model";
-import { legacyProblemCode } from "../../core/legacy-text.ts";
 import type { HostItem } from "../items/status-items.ts";
 import { reachableFromText } from "../views/reachability.ts";
 import { atMost, type FindingInput, type FindingResult, listed, reachesQuorum, verb } from "./finding.ts";
@@ -80,7 +79,8 @@ function oneVoter({ status }: FindingInput): FindingResult | undefined {
   };
 }
 
-const isUnreachable = ({ state }: HostItem): boolean => state !== "up";
+const isOutdated = ({ state }: HostItem): boolean => state === "incompatible";
+const isUnreachable = (host: HostItem): boolean => host.state !== "up" && !isOutdated(host);
 /** Other hosts still reach the host, and enough time has passed for their reports to be current. */
 export const isLinkBroken = (host: HostItem): boolean =>
   isUnreachable(host) && host.heard_by.length > 0 && (host.age_seconds ?? 0) >= peerReportSeconds;
@@ -111,10 +111,22 @@ function standbyText({ name, stopped_guests: stopped, unplaced_guests: unplaced 
   return `${kept}, and ${listed(stopped)} ${verb(stopped, "has", "have")} stopped there${why}`;
 }
 
+export function outdatedHosts({ status }: FindingInput): FindingResult | undefined {
+  const names = status.hosts.filter(isOutdated).map(({ name }) => name);
+  const [first] = names;
+  if (first === undefined) return undefined;
+  return {
+    headline: `${listed(names)} ${verb(names, "runs", "run")} a release that is too old`,
+    lines: names.map((name) => `${name} gets no votes, leases or commands from ${status.host}`),
+    on: first,
+    command: "berth --version",
+  };
+}
+
 export function unreachableHosts({ status }: FindingInput): FindingResult | undefined {
   const gone = status.hosts.filter((host) => isUnreachable(host) && !isLinkBroken(host) && !host.on_standby);
   const explained = new Set(
-    status.hosts.filter((host) => isLinkBroken(host) || host.on_standby).map(({ name }) => name),
+    status.hosts.filter((host) => isLinkBroken(host) || host.on_standby || isOutdated(host)).map(({ name }) => name),
   );
   // Drop the "reachable from" suffix: those reports date from before the host became unreachable.
   const suffixes = new Map(gone.map(({ name, heard_by }) => [name, reachableFromText(heard_by)]));
@@ -184,8 +196,8 @@ export function cutLinks({ status }: FindingInput): FindingResult | undefined {
 
 /** A host that was removed while away is refused by all peers without a reason, which looks like a partition. */
 function isolationLines({ host, hosts, peers, fleet, up_seconds }: FindingInput["status"]): readonly string[] {
-  if (peers.total === 0 || peers.up > 0 || up_seconds < aloneSeconds || hosts.some((each) => each.on_standby))
-    return [];
+  const isExplained = hosts.some((each) => each.on_standby || isOutdated(each));
+  if (peers.total === 0 || peers.up > 0 || up_seconds < aloneSeconds || isExplained) return [];
   return [
     `no other host is reachable: ${host} is partitioned, the hosts have new addresses, another machine uses its key, or it was removed from fleet ${fleet}`,
     "if addresses changed, set `peer_addresses` on each host to the address of the host with the fleet key; the agents discover the others",
@@ -193,8 +205,8 @@ function isolationLines({ host, hosts, peers, fleet, up_seconds }: FindingInput[
   ];
 }
 
-function isKeyAlone({ code, text }: FindingInput["status"]["troubles"][number]): boolean {
-  return (code ?? legacyProblemCode(text)) === "FLEET_KEY_ALONE";
+function isKeyAlone({ code }: FindingInput["status"]["troubles"][number]): boolean {
+  return code === "FLEET_KEY_ALONE";
 }
 
 /** If the only copy of the fleet key is lost, the membership can never change again. */
@@ -209,7 +221,6 @@ export function fleetKeyAlone({ status: { troubles = [] } }: FindingInput): Find
   };
 }
 
-/** Older releases report no health conditions. */
 export function hostProblems({ status: { troubles = [] } }: FindingInput): FindingResult | undefined {
   const others = troubles.filter((problem) => !isKeyAlone(problem));
   if (others.length === 0) return undefined;

@@ -1,10 +1,9 @@
 import { openingAdvice } from "../../core/host-facts/port-diagnosis.ts";
-import { legacyPortCode } from "../../core/legacy-text.ts";
 import type { PortFaultItem } from "../items/status-items.ts";
 import { atMost, type FindingInput, type FindingResult, listed } from "./finding.ts";
 
-export function suspectsFirewall({ code, text }: PortFaultItem): boolean {
-  return (code ?? legacyPortCode(text)) === "FIREWALL_SUSPECTED";
+export function suspectsFirewall({ code }: PortFaultItem): boolean {
+  return code === "FIREWALL_SUSPECTED";
 }
 
 export function portLines(faults: readonly PortFaultItem[]): readonly string[] {

@@ -12,7 +12,6 @@ export function oneReplica({ status: { replication = [] } }: FindingInput): Find
   return found(items, replicationText, (names) => `${have(names)} only one current replica`);
 }
 
-/** Every release ends its summary with these words, so hosts that are not upgraded yet count too. */
 export function suspended({ status: { replication = [] } }: FindingInput): FindingResult | undefined {
   const items = replication.filter(({ replicas }) => {
     const primaries = replicas.filter(({ role }) => role === "primary");

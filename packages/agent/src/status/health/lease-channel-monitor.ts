@@ -144,10 +144,7 @@ export class LeaseChannelMonitor implements Service {
     if (this.#ticks++ % period !== 0 && this.#missed.size === 0) return [];
     const hosts = network
       .members()
-      .filter(
-        ({ member, state, features }) =>
-          voters.has(member.hostId) && state === "up" && features.includes("lease-channel"),
-      )
+      .filter(({ member, state }) => voters.has(member.hostId) && state === "up")
       .flatMap(({ member }) => (home.hypervisor ? [member.hostId] : []));
     for (const host of this.#missed.keys()) if (!hosts.includes(host)) this.#missed.delete(host);
     for (const host of hosts) this.#missed.set(host, (this.#missed.get(host) ?? 0) + 1);

@@ -137,11 +137,9 @@ export class PortMonitor implements Service {
   async #probe(peer: MemberStatus, { isRoutine = false } = {}): Promise<readonly Probe[]> {
     const { port, address } = this.#deps.agent.moves;
     const endpoints = (await endpointsOfPeer(peer)).filter((endpoint) => !isRoutine || !isLoopback(endpoint));
-    // An older release logs each probe as a failed connection.
-    const isWanted = !isRoutine || peer.state !== "up" || peer.features.includes("port-probes");
     const remote = endpoints.filter((endpoint) => !isLoopback(endpoint));
     const probes = await Promise.all([
-      probeAs("peers", isWanted ? endpoints : []),
+      probeAs("peers", endpoints),
       probeAs("migration", address === "" && this.#canMigrate(peer) ? atPort(remote, port) : []),
     ]);
     return probes.flat();

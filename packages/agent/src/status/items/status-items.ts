@@ -185,7 +185,7 @@ export interface StatusItem extends SiteStatus {
       readonly state: string;
       readonly reason: string;
       /** Whether every eligible host has reported that the guest does not run there. */
-      readonly is_nowhere?: boolean;
+      readonly is_nowhere: boolean;
       /** Its host is unreachable, and no other host has enough memory. */
       readonly lacks_memory?: true;
       /** Its host is unreachable, and `disk_fence` makes its next start wait for `confirm-dead`. */

@@ -14,7 +14,7 @@ export function hostItems(snapshot: AgentSnapshot): HostItem[] {
   const owned = ownedCounts(snapshot);
   return [...reachabilityByHost(snapshot).values()].map((reachability) => ({
     ...hostItem(reachability, snapshot),
-    ...(mayBeHeld(reachability) && heldUntil(hostHold(snapshot.claims, reachability.host), snapshot)),
+    ...heldUntil(hostHold(snapshot.claims, reachability.host), snapshot),
     ...(reachability.isReachable && memoryProblems(reachability.host, snapshot)),
     ...(reachability.isReachable && storesOf(reachability.host, snapshot)),
     guests:
@@ -22,11 +22,6 @@ export function hostItems(snapshot: AgentSnapshot): HostItem[] {
         ? (owned.get(reachability.host) ?? 0)
         : null,
   }));
-}
-
-/** A release without holds pauses its guests regardless. An unreachable host's guests wait, whatever its release. */
-function mayBeHeld({ self, isReachable, peer }: Reachability): boolean {
-  return self || !isReachable || peer?.features.includes("holds") === true;
 }
 
 function memoryProblems(host: HostId, { troubles }: AgentSnapshot): Pick<HostItem, "no_room_for" | "overbooked"> {

@@ -1,5 +1,4 @@
 import { volumeNameIn } from "@berth/domain-xml";
-import { legacyIsSuspended } from "../../core/legacy-text.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ReplicationItem } from "../items/status-items.ts";
 import { memoizePerSnapshot } from "./memoize.ts";
@@ -28,7 +27,7 @@ export const replicationItems = memoizePerSnapshot((snapshot: AgentSnapshot): re
     const state = known.length === 0 ? "unknown" : known.every(({ isInSync }) => isInSync) ? "in-sync" : outOfSync;
     const unmanaged = fresh.find((report) => report.unmanaged !== undefined);
     const replicas = pair.map((report) => {
-      const { host, role, summary, isSuspended = legacyIsSuspended(summary) } = report;
+      const { host, role, summary, isSuspended = false } = report;
       if (!fresh.includes(report)) return { host, role: "unknown", summary: "unreachable" };
       return { host, role, summary, ...(isSuspended && { suspended: true }) };
     });

@@ -1,6 +1,6 @@
 import type { AgentNotice } from "@berth/p2p/agent-notice";
 import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
-import { featureOfNotice, isNoticeAllowed } from "@berth/p2p/transport/notice-parts";
+import { isNoticeAllowed } from "@berth/p2p/transport/notice-parts";
 import { expect, test } from "vitest";
 import { guestPromise } from "../../../../../test/support/guest-promise.ts";
 import { testDirectory } from "../../../../../test/support/test-directory.ts";
@@ -18,7 +18,7 @@ function exchange() {
   peers.push(peer("h1"), peer("witness"), peer("old"));
   const send = network.sendNotice;
   network.sendNotice = (to, notice) =>
-    to === "old" && featureOfNotice(notice) === "state-records"
+    to === "old" && ["state-record", "state-want"].includes(notice.kind)
       ? { kind: "dropped", reason: "unsupported" }
       : send(to, notice);
   const claim = { owner: "h1", inc: 1, epoch: 4, runId: "r" };

@@ -1,9 +1,8 @@
-/** The texts with a commit are those that the release sends. They must not follow later rewordings. */
 import { AgentError } from "@berth/runtime/agent-error";
 import { describe, expect, it } from "vitest";
 import { buildSnapshot } from "../../../../test/support/snapshot-builder.ts";
 import { failureOf } from "../../src/api/api-failure.ts";
-import { decodeRoleRefusal, encodeRoleRefusal, legacyErrorCondition } from "../../src/core/legacy-text.ts";
+import { decodeRoleRefusal, encodeRoleRefusal } from "../../src/core/legacy-text.ts";
 import { portResults } from "../../src/doctor/port-check.ts";
 import { moveCalls } from "../../src/migration/calls.ts";
 import { followManualMigration } from "../../src/migration/source/manual-migration.ts";
@@ -16,11 +15,9 @@ function findingCodes(change: Partial<AgentSnapshot>): string[] {
   return statusItem(snapshot, []).findings.map(({ code }) => code);
 }
 
-describe("a code decides, and the text only if there is no code", () => {
+describe("a code decides, whatever its text says", () => {
   const keyText = "the fleet key is on this disk only, and without it no host can join or be removed";
   it.each([
-    ["500fbbe", `${keyText} any more: `, undefined, true],
-    ["b746111", `${keyText}: back it up here`, undefined, true],
     ["another problem", "two machines have the key of h3", undefined, false],
     ["a new text", "reworded", "FLEET_KEY_ALONE", true],
     ["another code", keyText, "LATER", false],
@@ -30,7 +27,6 @@ describe("a code decides, and the text only if there is no code", () => {
   });
 
   it.each([
-    ["e1c7737", { summary: "Connecting, UpToDate/DUnknown, I/O suspended" }, true],
     ["a new text", { summary: "reworded", isSuspended: true }, true],
     ["another code", { summary: "no I/O suspended", isSuspended: false }, false],
   ])("for a suspended replica: %s", (_case, state, expected) => {
@@ -38,10 +34,7 @@ describe("a code decides, and the text only if there is no code", () => {
     expect(findingCodes({ replication: new Map([["h2", { replicas }]]) }).includes("REPLICA_SUSPENDED")).toBe(expected);
   });
 
-  const port = "port 7400/tcp (peers) of h1";
   it.each([
-    ["b746111", `a firewall blocks ${port}: connections are rejected`, undefined, true],
-    ["b746111, no ARP", `${port} does not answer, nor does ARP: the host is down or disconnected`, undefined, false],
     ["a new text", "reworded", "FIREWALL_SUSPECTED", true],
     ["another code", "the host firewall1 is down", "HOST_ABSENT", false],
   ])("for the advice to open a port: %s", (_case, text, code, expected) => {
@@ -53,8 +46,6 @@ describe("a code decides, and the text only if there is no code", () => {
   });
 
   it.each([
-    ["b746111", "its backing image /base is missing", undefined, "on h2: its backing image"],
-    ["b746111, another obstacle", "/disk is missing", undefined, "its disks are not shared"],
     ["a new text", "reworded", "BACKING_IMAGE", "on h2: reworded"],
     ["another code", "its backing image is fine", "OTHER", "its disks are not shared"],
   ])("for the refusal of a manual migration: %s", async (_case, why, code, message) => {
@@ -69,23 +60,12 @@ describe("a code decides, and the text only if there is no code", () => {
   });
 });
 
-it.each([
-  ["500fbbe", 'h2 refused: its release does not know "snapshots"', "CALL_UNKNOWN"],
-  ["e1c7737", 'h2 refused: its release does not support "snapshots"', "CALL_UNKNOWN"],
-  ["26da7e0", "this agent has nothing at /v1/consoles", "ROUTE_UNKNOWN"],
-  ["e1c7737", "no such API route: /v1/details", "ROUTE_UNKNOWN"],
-  ["500fbbe", 'the request: Unrecognized keys: "strict", "dry_run"', "FIELD_UNKNOWN"],
-  ["b746111", 'h1 has no guest named "db"', undefined],
-])("classifies the error of %s: %s", (_release, message, condition) => {
-  expect(legacyErrorCondition(message)).toBe(condition);
-});
-
 it("passes an error's condition to API clients, beside its released code", () => {
   const { failure } = failureOf(new AgentError("OPERATION_INVALID", "reworded", { condition: "CALL_UNKNOWN" }));
   expect(failure).toEqual({ code: "OPERATION_INVALID", message: "reworded", condition: "CALL_UNKNOWN" });
 });
 
-it("keeps the join refusal from which e1c7737 and b746111 read the token's role", () => {
+it("keeps the join refusal from which a joining host reads the token's role", () => {
   const text = "the token admits a host as observer, not as voter";
   expect([encodeRoleRefusal("observer", "voter"), decodeRoleRefusal(text)]).toEqual([text, "observer"]);
   expect(decodeRoleRefusal("the token has expired")).toBeUndefined();
