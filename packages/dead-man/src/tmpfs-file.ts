@@ -1,5 +1,4 @@
-/** Each file is one checksummed line of JSON, replaced by rename and never synced: it need not survive a reboot. */
-import { renameSync, writeFileSync } from "node:fs";
+import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 
@@ -8,9 +7,8 @@ const layout = 1;
 const lastRead = new Map<string, { readonly line: string; readonly value: unknown }>();
 
 export function replaceTmpfsFile(path: string, value: unknown): void {
-  const draft = `${path}.new`;
-  writeFileSync(draft, `${checksummedLine(JSON.stringify({ layout, value }))}\n`, { mode: 0o600 });
-  renameSync(draft, path);
+  const line = checksummedLine(JSON.stringify({ layout, value }));
+  writeFileAtomically(path, `${line}\n`, { sync: "none", createDirectory: false });
 }
 
 /** Returns the last value written, or undefined if the file is missing, damaged or in another format version. */

@@ -1,11 +1,6 @@
-/**
- * The hook, a shell script, first checks a tmpfs file for the guests that the agent is starting. Querying the agent
- * costs one Node process per guest, which would dominate the failover of a hundred guests. The first line is the
- * agent's pid, which must be alive; the other lines are guest names.
- */
-import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { GuestId } from "@berth/claims";
+import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
 
 export function ownStartsPath(runDir: string): string {
   return join(runDir, "own-starts");
@@ -56,10 +51,11 @@ export class OwnStarts {
   }
 
   #write(): void {
-    const draft = `${this.#path}.new`;
     // A name with a newline would be read as two. libvirt forbids such names, and the hook would query the agent.
     const names = [...this.#guests.keys()].filter((name) => !name.includes("\n"));
-    writeFileSync(draft, `${[process.pid, ...names].join("\n")}\n`, { mode: 0o600 });
-    renameSync(draft, this.#path);
+    writeFileAtomically(this.#path, `${[process.pid, ...names].join("\n")}\n`, {
+      sync: "none",
+      createDirectory: false,
+    });
   }
 }

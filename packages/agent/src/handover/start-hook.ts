@@ -3,10 +3,11 @@
  * are, so their snapshots and saved memory remain usable, and a later fleet can take the guests back.
  */
 import { existsSync } from "node:fs";
-import { mkdir, rename, rm, writeFile } from "node:fs/promises";
+import { mkdir, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { seedDirectory } from "@berth/domain-xml";
 import { shellWord } from "@berth/model";
+import { writeFileAtomicallyAsync } from "@berth/runtime/state/atomic-file";
 
 /** Outlives a reboot and a purge of Berth. */
 export const keptSeedDirectory = "/var/lib/libvirt/cloud-init-seeds";
@@ -58,8 +59,6 @@ export async function setStartHook(type: LocalType, text: string | undefined): P
   const path = startHookPath(type);
   if (text === undefined) return existsSync(path) ? rm(path) : undefined;
   await mkdir(dirname(path), { recursive: true });
-  // libvirt runs every file in the hook's directory, so the unfinished one is outside it.
-  const unfinished = `${dirname(path)}.new`;
-  await writeFile(unfinished, text, { mode: 0o755, flush: true });
-  await rename(unfinished, path);
+  // libvirt runs every file in the hook's directory, so the draft is outside it.
+  await writeFileAtomicallyAsync(path, text, { mode: 0o755, sync: "file", draft: `${dirname(path)}.new` });
 }

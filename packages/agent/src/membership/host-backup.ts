@@ -7,12 +7,13 @@
  */
 
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import type { StopOrder } from "@berth/claims";
 import { operands } from "@berth/model";
 import { hostKeyFile } from "@berth/p2p/identity/host-key";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { fleetSettingsPath } from "@berth/runtime/config/fleet-settings";
+import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import { readBytes } from "@berth/runtime/state/read-file";
 import { z } from "zod";
 import { openRecordStore } from "../store/open-record-store.ts";
@@ -298,8 +299,7 @@ function read(path: string): string {
 }
 
 function write(path: string, text: string): void {
-  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+  // A leftover draft would keep its own mode.
   rmSync(`${path}.new`, { force: true });
-  writeFileSync(`${path}.new`, Buffer.from(text, "base64"), { mode: 0o600, flush: true });
-  renameSync(`${path}.new`, path);
+  writeFileAtomically(path, Buffer.from(text, "base64"), { sync: "file" });
 }

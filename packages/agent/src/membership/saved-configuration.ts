@@ -1,8 +1,8 @@
 /** Saves a host's configuration directory for a backup, and restores it without replacing an operator's files. */
-import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { readAgentConfig } from "@berth/runtime/config/config-reader";
-import { syncDirectory } from "@berth/runtime/state/atomic-file";
+import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import { readBytes } from "@berth/runtime/state/read-file";
 import { z } from "zod";
 
@@ -104,10 +104,6 @@ function isUnedited(content: Buffer): boolean {
 }
 
 function install(path: string, content: Buffer, mode: number): void {
-  const draft = `${path}.berth-new`;
   mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
-  writeFileSync(draft, content, { mode: 0o600, flush: true });
-  chmodSync(draft, mode);
-  renameSync(draft, path);
-  syncDirectory(dirname(path));
+  writeFileAtomically(path, content, { draft: `${path}.berth-new`, permissions: { mode } });
 }

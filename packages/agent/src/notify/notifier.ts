@@ -1,9 +1,9 @@
 /** Sends what `digest.ts` decides. Nothing waits for a delivery, and each receiver has at most one in progress. */
 
-import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type HostId, majority } from "@berth/claims";
 import { reasonOf } from "@berth/runtime/agent-error";
+import { writeFileAtomicallyAsync } from "@berth/runtime/state/atomic-file";
 import { z } from "zod";
 import type { EventLog } from "../core/events/event-log.ts";
 import type { HostContext } from "../core/host-context.ts";
@@ -180,9 +180,8 @@ export class Notifier implements Service {
     const digests = Object.fromEntries(this.#channels.map(({ receiver, digest }) => [receiver.id, digest.state]));
     const text = JSON.stringify({ version: 1, enabledMs: this.#enabledMs, digests });
     if (text === this.#stored) return;
-    this.#storing ??= writeFile(`${this.#path}.new`, text, { mode: 0o600, flush: true })
-      .then(async () => {
-        await rename(`${this.#path}.new`, this.#path);
+    this.#storing ??= writeFileAtomicallyAsync(this.#path, text, { sync: "file", createDirectory: false })
+      .then(() => {
         this.#stored = text;
       })
       .catch(() => {})

@@ -1,6 +1,6 @@
-import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { GuestId } from "@berth/claims";
+import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 import type { DiskLocation } from "@berth/storage";
 import { z } from "zod";
@@ -52,8 +52,7 @@ export class AcquiredDisks {
     if (disks.length === 0) this.#byGuest.delete(guest);
     else this.#byGuest.set(guest, disks);
     try {
-      writeFileSync(`${this.#path}.new`, JSON.stringify([...this.#byGuest]), { mode: 0o600 });
-      renameSync(`${this.#path}.new`, this.#path);
+      writeFileAtomically(this.#path, JSON.stringify([...this.#byGuest]), { sync: "none", createDirectory: false });
     } catch {
       // Only the next agent run reads the file, so a failed write must not keep a guest off.
     }

@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
-import { mkdir, open, rename, rm } from "node:fs/promises";
+import { mkdir, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { syncDirectoryAsync } from "@berth/runtime/state/atomic-file";
 import { Level } from "level";
 import { encodeHead, headKey, StoreContents, storeSchema } from "./store-contents.ts";
 import { writeMarker } from "./store-marker.ts";
@@ -39,16 +40,7 @@ export async function createStore(path: string): Promise<void> {
   await level.close();
   await WriteAheadLog.create(paths.journals);
   await writeMarker(paths.marker, { schema: storeSchema, diskId });
-  await syncDirectory(draft);
+  await syncDirectoryAsync(draft);
   await rename(draft, path);
-  await syncDirectory(dirname(path));
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  const directory = await open(path, "r");
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
-  }
+  await syncDirectoryAsync(dirname(path));
 }

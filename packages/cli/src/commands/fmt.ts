@@ -1,7 +1,8 @@
-import { chownSync, readdirSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { readdirSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { formatCount } from "@berth/model";
 import { decodeText } from "@berth/runtime/process/decoded-text";
+import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import { readBytes, readFailure } from "@berth/runtime/state/read-file";
 import type { Command } from "commander";
 import { CliError } from "../core/cli-error.ts";
@@ -107,11 +108,8 @@ function replaceFile(file: string, text: string): void {
   const { mode, uid, gid } = statSync(path);
   const draft = `${path}.fmt-${process.pid}`;
   try {
-    writeFileSync(draft, text, { mode: mode & 0o7777, flush: true });
-    chownSync(draft, uid, gid);
-    renameSync(draft, path);
+    writeFileAtomically(path, text, { sync: "file", draft, permissions: { mode: mode & 0o7777, owner: { uid, gid } } });
   } catch (error) {
-    rmSync(draft, { force: true });
     throw new CliError("NOT_FOUND", `${file} cannot be written: ${(error as Error).message}`, {
       cause: error,
       exitCode: exitCodes.error,

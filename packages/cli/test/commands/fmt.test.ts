@@ -28,6 +28,16 @@ describe("berth fmt", () => {
     expect(await run(["fmt", "--check", directory])).toMatchObject({ exitCode: 0, stdout: "" });
   });
 
+  it("keeps the bits of a mode that the umask would clear", async () => {
+    const file = join(directory, "promises.cf");
+    writeFileSync(file, untidy);
+    chmodSync(file, 0o664);
+    const umask = process.umask(0o022);
+    await run(["fmt", file]).finally(() => process.umask(umask));
+    expect(readFileSync(file, "utf8")).toBe(tidy);
+    expect(statSync(file).mode & 0o777).toBe(0o664);
+  });
+
   it("skips and reports files with errors or in an encoding other than UTF-8", async () => {
     const [broken, foreign] = [join(directory, "broken.cf"), join(directory, "foreign.cf")];
     writeFileSync(broken, "bundle agent main {");

@@ -1,20 +1,10 @@
 import { createHash } from "node:crypto";
-import {
-  closeSync,
-  fsyncSync,
-  linkSync,
-  mkdirSync,
-  openSync,
-  renameSync,
-  rmSync,
-  type Stats,
-  writeSync,
-} from "node:fs";
+import { linkSync, mkdirSync, rmSync, type Stats, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { operands } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
-import { syncDirectory } from "@berth/runtime/state/atomic-file";
+import { syncDirectory, writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import { FileRefused, readBytes, readFailure } from "@berth/runtime/state/read-file";
 
 export interface KeyFileKind {
@@ -41,20 +31,21 @@ export function readKeyFile(path: string, kind: KeyFileKind): Uint8Array | undef
 
 /** Creates a key file atomically. An existing key is left in place. */
 export function createKeyFile(path: string, kind: KeyFileKind, raw: Uint8Array): void {
-  const temporary = writeTemporary(path, kind, raw);
+  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+  const draft = draftOf(path);
+  writeFileSync(draft, keyLine(kind, raw), { mode: 0o600, flush: true });
   try {
-    linkSync(temporary, path);
+    linkSync(draft, path);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
   } finally {
-    rmSync(temporary, { force: true });
+    rmSync(draft, { force: true });
   }
   syncDirectory(dirname(path));
 }
 
 export function replaceKeyFile(path: string, kind: KeyFileKind, raw: Uint8Array): void {
-  renameSync(writeTemporary(path, kind, raw), path);
-  syncDirectory(dirname(path));
+  writeFileAtomically(path, keyLine(kind, raw), { draft: draftOf(path) });
 }
 
 export function removeKeyFile(path: string): void {
@@ -62,17 +53,12 @@ export function removeKeyFile(path: string): void {
   syncDirectory(dirname(path));
 }
 
-function writeTemporary(path: string, { header }: KeyFileKind, raw: Uint8Array): string {
-  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-  const temporary = `${path}.${process.pid}.new`;
-  const file = openSync(temporary, "w", 0o600);
-  try {
-    writeSync(file, `${header} ${Buffer.from(raw).toString("base64")} ${checksum(raw)}\n`);
-    fsyncSync(file);
-  } finally {
-    closeSync(file);
-  }
-  return temporary;
+function draftOf(path: string): string {
+  return `${path}.${process.pid}.new`;
+}
+
+function keyLine({ header }: KeyFileKind, raw: Uint8Array): string {
+  return `${header} ${Buffer.from(raw).toString("base64")} ${checksum(raw)}\n`;
 }
 
 function readPrivateFile(path: string, { noun }: KeyFileKind): string | undefined {

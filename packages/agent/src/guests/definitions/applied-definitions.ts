@@ -1,9 +1,10 @@
-import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { descend, parseXml, textOf } from "@berth/domain-xml";
 import type { AppliedDefinition } from "@berth/planner";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 import { readBytesAsync, readUtf8 } from "@berth/runtime/state/read-file";
 
@@ -72,9 +73,7 @@ export class AppliedDefinitions {
     this.#cache.delete(uuid);
     pendingFiles[applied.running === undefined ? "delete" : "add"](file);
     try {
-      mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
-      writeFileSync(`${file}.new`, `${checksummedLine(JSON.stringify(applied))}\n`, { mode: 0o600 });
-      renameSync(`${file}.new`, file);
+      writeFileAtomically(file, `${checksummedLine(JSON.stringify(applied))}\n`, { sync: "none" });
     } catch (cause) {
       throw new AgentError("STATE_FILE_UNAVAILABLE", `${file} cannot be written: ${reasonOf(cause)}`, { cause });
     }

@@ -1,8 +1,9 @@
 import { existsSync, readdirSync } from "node:fs";
-import { mkdir, open, rename, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { rename } from "node:fs/promises";
+import { join } from "node:path";
 import type { JobEntry } from "@berth/records/jobs/job-replica";
 import type { VoterRecord } from "@berth/records/jobs/job-voter";
+import { writeFileAtomicallyAsync } from "@berth/runtime/state/atomic-file";
 import { readJsonFile } from "../../core/json-file.ts";
 import { jobsPath } from "../../store/jobs-path.ts";
 import { entrySchema, type GuestJob, voterRecordSchema } from "./job-schema.ts";
@@ -41,7 +42,7 @@ export function openJobFiles(stateDir: string, first: () => VoterRecord, onDamag
   const voter: VoterRecord = damaged.length > 0 ? { version: 1, hasLostJobs: true } : (stored ?? first());
   for (const path of damaged) onDamaged(path);
   const settle = async () => {
-    if (voter !== stored) await writeDurably(voterPath, JSON.stringify(voter));
+    if (voter !== stored) await writeFileAtomicallyAsync(voterPath, JSON.stringify(voter));
     for (const path of damaged.splice(0)) if (path !== voterPath) await rename(path, `${path}.damaged`);
   };
   let settled: Promise<void> | undefined;
@@ -52,17 +53,7 @@ export function openJobFiles(stateDir: string, first: () => VoterRecord, onDamag
       throw error;
     }));
   ready().catch(() => {});
-  const writeVoter = (record: VoterRecord) => ready().then(() => writeDurably(voterPath, JSON.stringify(record)));
+  const writeVoter = (record: VoterRecord) =>
+    ready().then(() => writeFileAtomicallyAsync(voterPath, JSON.stringify(record)));
   return { entries, voter, ready, writeVoter };
-}
-
-/** The I/O is asynchronous, because a disk that is receiving a copy is slow to sync. */
-export async function writeDurably(path: string, text: string): Promise<void> {
-  const isNew = (await mkdir(dirname(path), { recursive: true, mode: 0o700 })) !== undefined;
-  await writeFile(`${path}.new`, text, { mode: 0o600, flush: true });
-  await rename(`${path}.new`, path);
-  for (const directory of isNew ? [dirname(path), dirname(dirname(path))] : [dirname(path)]) {
-    await using handle = await open(directory);
-    await handle.sync();
-  }
 }

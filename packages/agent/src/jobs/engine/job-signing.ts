@@ -7,6 +7,7 @@ import { hash, randomBytes, timingSafeEqual } from "node:crypto";
 import type { HostId } from "@berth/claims";
 import { canonicalJson } from "@berth/p2p/canonical-json";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { writeFileAtomicallyAsync } from "@berth/runtime/state/atomic-file";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import { isSignedBy, signText } from "../../membership/fleet-key.ts";
 import { fleetKeyOf } from "../../membership/fleet-ledger.ts";
@@ -16,7 +17,6 @@ import { reachabilityByHost } from "../../status/views/reachability.ts";
 import { policyTokenPath } from "../../store/jobs-path.ts";
 import type { Right } from "../commands/guest-command.ts";
 import { EditPusher } from "./edit-pusher.ts";
-import { writeDurably } from "./job-files.ts";
 import type { JobRpc } from "./job-rpc.ts";
 import { asPassing, type GuestJob, jobSchema } from "./job-schema.ts";
 import { grantLifetimeMs, type JobStore } from "./job-store.ts";
@@ -55,7 +55,7 @@ export class JobSigning implements JobPusher {
   /** A full state disk must not keep the agent from starting, so each refused client causes another attempt. */
   async start(): Promise<void> {
     if (this.#hasWrittenToken) return;
-    this.#hasWrittenToken = await writeDurably(policyTokenPath(this.#deps.home.stateDir), this.token).then(
+    this.#hasWrittenToken = await writeFileAtomicallyAsync(policyTokenPath(this.#deps.home.stateDir), this.token).then(
       () => true,
       () => false,
     );

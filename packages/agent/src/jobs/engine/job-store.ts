@@ -9,12 +9,13 @@ import { JobReplica } from "@berth/records/jobs/job-replica";
 import { firstVoterRecord, JobVoter } from "@berth/records/jobs/job-voter";
 import type { StartCheck } from "@berth/records/start/start-check";
 import { all, attempt, run } from "@berth/records/task";
+import { writeFileAtomicallyAsync } from "@berth/runtime/state/atomic-file";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import type { Service } from "../../core/service.ts";
 import { promiseOf, realTimers, taskOf } from "../../core/tasks.ts";
 import type { RecordStore } from "../../store/record-store.ts";
 import { finishedStep, neededJobs } from "./created-files.ts";
-import { jobPath, openJobFiles, writeDurably } from "./job-files.ts";
+import { jobPath, openJobFiles } from "./job-files.ts";
 import { jobPeers } from "./job-peers.ts";
 import type { JobRpc } from "./job-rpc.ts";
 import type { GuestJob, JobProgress } from "./job-schema.ts";
@@ -57,7 +58,7 @@ export class JobStore implements Service {
     this.replica = new JobReplica(files.entries, (entry) =>
       taskOf(async () => {
         await files.ready();
-        await writeDurably(jobPath(stateDir, entry.job.id), JSON.stringify(entry));
+        await writeFileAtomicallyAsync(jobPath(stateDir, entry.job.id), JSON.stringify(entry));
       }),
     );
     const ports = { self, replica: this.replica, peers: this.peers };

@@ -1,14 +1,16 @@
+import { dirname } from "node:path";
 import type { GuestId, HostId } from "@berth/claims";
 import type { IncomingMigration, MigrationDriver } from "@berth/drivers/migration-driver";
 import { uuidIn } from "@berth/records/written-disks";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
+import { syncDirectoryAsync } from "@berth/runtime/state/atomic-file";
 import { markUnfinished, type WriteWatch, watchWrites } from "@berth/storage";
 import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
 import type { CallRequest, CallResponse, OfferedDisk } from "../calls.ts";
 import { type MigrationContext, openMover } from "../context.ts";
 import { imageAt } from "../disks/disk-images.ts";
-import { removeCopies, syncDirectoryOf } from "../disks/disk-ledger.ts";
+import { removeCopies } from "../disks/disk-ledger.ts";
 import { acquireOffered } from "./acquire-offered.ts";
 import { refusalOf } from "./examine.ts";
 
@@ -165,7 +167,7 @@ export class Arrival {
       await mover.createDisk({ ...disk, backing: [] });
       this.#made.push(disk.path);
       this.#watches.push(await watchWrites(disk.path));
-      await syncDirectoryOf(disk.path);
+      await syncDirectoryAsync(dirname(disk.path));
     }
   }
 

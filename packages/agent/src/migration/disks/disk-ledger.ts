@@ -4,9 +4,10 @@
  * Until the destination knows whether that happened, it starts nothing from its copy.
  */
 import { existsSync, readdirSync, rmSync } from "node:fs";
-import { mkdir, open, rename, rm, writeFile } from "node:fs/promises";
+import { rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { syncDirectoryAsync, writeFileAtomicallyAsync } from "@berth/runtime/state/atomic-file";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 import { z } from "zod";
 import { existing } from "./disk-images.ts";
@@ -54,7 +55,7 @@ export async function setAside(entry: DiskEntry, onRenamed = () => {}): Promise<
     if (present.has(asidePath(entry, path))) continue;
     await rename(path, asidePath(entry, path));
     onRenamed();
-    await syncDirectoryOf(path);
+    await syncDirectoryAsync(dirname(path));
   }
   return paths.map((path) => asidePath(entry, path));
 }
@@ -63,13 +64,8 @@ export async function setAside(entry: DiskEntry, onRenamed = () => {}): Promise<
 export async function removeCopies(paths: readonly string[]): Promise<void> {
   for (const path of paths) {
     await rm(path, { force: true });
-    await syncDirectoryOf(path);
+    await syncDirectoryAsync(dirname(path));
   }
-}
-
-export async function syncDirectoryOf(path: string): Promise<void> {
-  const directory = await open(dirname(path));
-  await directory.sync().finally(() => directory.close());
 }
 
 /** The ledger of disk copies: one file per migration in the `moves` subdirectory of the state directory. */
@@ -103,18 +99,14 @@ export class DiskLedger {
 
   /** Writes an entry durably. The I/O is asynchronous, because a disk that is receiving a copy is slow to sync. */
   async put(entry: DiskEntry): Promise<void> {
-    const file = this.fileOf(entry.id);
-    if (await mkdir(this.#directory, { recursive: true, mode: 0o700 })) await syncDirectoryOf(this.#directory);
-    await writeFile(`${file}.new`, JSON.stringify(entry), { mode: 0o600, flush: true });
-    await rename(`${file}.new`, file);
-    await syncDirectoryOf(file);
+    await writeFileAtomicallyAsync(this.fileOf(entry.id), JSON.stringify(entry));
     this.#entries.set(entry.id, entry);
   }
 
   async remove(id: string): Promise<void> {
     if (!this.#entries.has(id)) return;
     await rm(this.fileOf(id), { force: true });
-    await syncDirectoryOf(this.fileOf(id));
+    await syncDirectoryAsync(this.#directory);
     this.#entries.delete(id);
   }
 }

@@ -1,16 +1,7 @@
-import * as fs from "node:fs";
-import { promisify } from "node:util";
+import { rm } from "node:fs/promises";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { Batches } from "@berth/runtime/process/batches";
-
-// File handles would cost several times the CPU time of these descriptors.
-const [open, write, sync, close] = [
-  promisify(fs.open),
-  promisify(fs.writeFile),
-  promisify(fs.fsync),
-  promisify(fs.close),
-];
-const { rename, rm } = fs.promises;
+import { syncDirectoryAsync, writeFileAtomicallyAsync } from "@berth/runtime/state/atomic-file";
 
 interface Replacement {
   readonly file: string;
@@ -40,14 +31,13 @@ export class RecordFiles {
       await this.#batches.join("", [replacement], (take) => this.#replaceAll(take()));
       if ("failure" in replacement) throw replacement.failure;
     } catch (cause) {
-      await rm(`${file}.new`, { force: true }).catch(() => {});
       throw new AgentError("STATE_FILE_UNAVAILABLE", `${file} cannot be written: ${reasonOf(cause)}`, { cause });
     }
   }
 
   async remove(files: readonly string[]): Promise<void> {
     for (const file of files) await rm(file, { force: true });
-    await this.#syncDirectory();
+    await syncDirectoryAsync(this.#directory);
   }
 
   async #replaceAll(replacements: readonly Replacement[]): Promise<void> {
@@ -56,19 +46,13 @@ export class RecordFiles {
     const work = async () => {
       for (const each of waiting) {
         try {
-          await write(`${each.file}.new`, each.text, { flush: true, mode: 0o600 });
-          await rename(`${each.file}.new`, each.file);
+          await writeFileAtomicallyAsync(each.file, each.text, { sync: "file", createDirectory: false });
         } catch (error) {
           each.failure = error;
         }
       }
     };
     await Promise.all(Array.from({ length: writersFor(replacements.length) }, work));
-    await this.#syncDirectory();
-  }
-
-  async #syncDirectory(): Promise<void> {
-    const descriptor = await open(this.#directory, "r");
-    await sync(descriptor).finally(() => close(descriptor));
+    await syncDirectoryAsync(this.#directory);
   }
 }
