@@ -1,8 +1,8 @@
 /** Compares `berth check` with `cf-promises` on 1,000 promises and on Debian's CFEngine policy framework. */
 import { cpSync } from "node:fs";
 import { join } from "node:path";
-import { loadPolicy } from "../../packages/agent/src/policy/policy-load.ts";
-import { PolicyMemo } from "../../packages/agent/src/policy/policy-memo.ts";
+import { loadPolicy } from "../../packages/host-policy/src/policy-load.ts";
+import { PolicyMemo } from "../../packages/host-policy/src/policy-memo.ts";
 import { defaultConfig } from "../../packages/runtime/src/config/berth-config.ts";
 import type { Figure, Target } from "./figures.ts";
 import { writeIteratedPolicy, writePolicy } from "./fleet.ts";

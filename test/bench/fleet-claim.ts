@@ -8,8 +8,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { profiles } from "@berth/claims";
+import { makeFleet } from "@berth/fleet/membership/make-fleet";
 import { until } from "../support/until.ts";
 import { PeerRack } from "./fleet-peer-hosts.ts";
 

@@ -5,8 +5,8 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } 
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
-import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { type Profile, profiles } from "@berth/claims";
+import { makeFleet } from "@berth/fleet/membership/make-fleet";
 import { launcher, launcherIn } from "../support/launcher.ts";
 import { ownLoopback } from "../support/loopback.ts";
 import { benchGuests, guestPolicy } from "./guest-policy.ts";

@@ -1,7 +1,7 @@
 /** The cases of `--only scale` that run many real agents. */
 
 import { availableParallelism, setPriority } from "node:os";
-import { newestDocument } from "@berth/agent/policy/rollout/policy-history";
+import { newestDocument } from "@berth/host-policy/rollout/policy-history";
 import type { CaseInit, CaseResult } from "./case-types.ts";
 import { median } from "./fleet-figures.ts";
 import { sum } from "./plateau.ts";

@@ -2,7 +2,7 @@
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { importedPolicy } from "@berth/agent/converge/imported-policy";
-import { newestDocument } from "@berth/agent/policy/rollout/policy-history";
+import { newestDocument } from "@berth/host-policy/rollout/policy-history";
 import type { CaseInit, CaseResult } from "./case-types.ts";
 import { importedGuest } from "./guest-policy.ts";
 import { ProcessFleet } from "./process-fleet.ts";

@@ -6,12 +6,12 @@ import { profiles } from "@berth/claims";
 import { embeddedOptionsPath, StateStore } from "@berth/drivers/embedded/index";
 import { HostDaemons, type Role } from "@berth/sandbox/host-daemons";
 import { textRequest } from "../../packages/agent/src/api/socket-request.ts";
-import { appendAudit } from "../../packages/agent/src/membership/audit-trail.ts";
-import { makeFleet } from "../../packages/agent/src/membership/make-fleet.ts";
-import { readFollowed } from "../../packages/agent/src/policy/rollout/followed-policy.ts";
-import { packPolicy } from "../../packages/agent/src/policy/rollout/policy-bundle.ts";
-import { pushPolicy } from "../../packages/agent/src/policy/rollout/policy-push.ts";
 import { launcher } from "../../packages/cli/src/launcher.ts";
+import { appendAudit } from "../../packages/fleet/src/membership/audit-trail.ts";
+import { makeFleet } from "../../packages/fleet/src/membership/make-fleet.ts";
+import { readFollowed } from "../../packages/host-policy/src/rollout/followed-policy.ts";
+import { packPolicy } from "../../packages/host-policy/src/rollout/policy-bundle.ts";
+import { pushPolicy } from "../../packages/host-policy/src/rollout/policy-push.ts";
 import { ownLoopback } from "../support/loopback.ts";
 
 const probe = new URL("./soak-probe.ts", import.meta.url).href;

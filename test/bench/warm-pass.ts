@@ -1,5 +1,5 @@
 /** Measures convergence in a long-lived process, as in the agent, without Node startup or connection setup. */
-import { BerthHost } from "@berth/agent";
+import { BerthHost } from "@berth/agent/converge/converge";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import type { Fleet } from "./fleet.ts";
 import { median } from "./process.ts";

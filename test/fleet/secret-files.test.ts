@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { exportFleetKey } from "@berth/agent/membership/key-export";
+import { exportFleetKey } from "@berth/fleet/membership/key-export";
 import { createNetworkKey, loadNetworkKey } from "@berth/p2p/identity/network-key";
 import { expect, it } from "vitest";
 import { useFleetFiles } from "../../packages/cli/test/support/fleet-files.ts";

@@ -3,7 +3,7 @@ import { globSync, readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { expect, test } from "vitest";
 import { routes } from "../../packages/agent/src/api/route-table.ts";
-import { guestCommandSchema } from "../../packages/agent/src/jobs/commands/command-table.ts";
+import { guestCommandSchema } from "../../packages/agent/src/commands/command-table.ts";
 import { commandTable } from "../../packages/agent/src/operations/command-table.ts";
 import { Session } from "../../packages/cli/src/core/session.ts";
 import { outputTerminal } from "../../packages/cli/src/core/terminal.ts";

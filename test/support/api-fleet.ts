@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { agentClient } from "@berth/agent/api/client";
-import { policyTokenPath } from "@berth/agent/store/jobs-path";
+import { policyTokenPath } from "@berth/fleet/store/jobs-path";
 import { HostDaemons } from "@berth/sandbox/host-daemons";
 import { launcher } from "./launcher.ts";
 import { ownLoopback } from "./loopback.ts";

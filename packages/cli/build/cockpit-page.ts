@@ -3,8 +3,8 @@
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { assetFiles, componentStyles, pageStyle } from "@berth/agent/api/page/page-assets";
-import { guestCommands } from "@berth/agent/jobs/commands/command-table";
-import { newGuestDefaults } from "@berth/agent/jobs/commands/new-guest-request";
+import { guestCommands } from "@berth/agent/commands/command-table";
+import { newGuestDefaults } from "@berth/agent/commands/new/new-guest-request";
 import { rolldown } from "rolldown";
 import { writeSbom } from "./sbom.ts";
 

@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
-import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { profiles } from "@berth/claims";
 import { addDefaultNetwork, embeddedOptionsPath, StateStore } from "@berth/drivers/embedded/index";
+import { makeFleet } from "@berth/fleet/membership/make-fleet";
 import { SandboxError } from "./sandbox-error.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
 import { hostPaths, type SimulationPlan } from "./simulation-plan.ts";

@@ -1,5 +1,5 @@
-import { openFleetHome } from "@berth/agent/membership/fleet-home";
-import { creationTag } from "@berth/agent/policy/creation-tag";
+import { openFleetHome } from "@berth/fleet/membership/fleet-home";
+import { creationTag } from "@berth/host-policy/creation-tag";
 import { expect, it } from "vitest";
 import { Fleet } from "../../support/fleet/fleet.ts";
 import { agentOf } from "../../support/fleet/moving-fleet.ts";

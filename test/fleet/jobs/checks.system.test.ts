@@ -1,8 +1,8 @@
 /** The checks of the guest commands as a client of the API meets them, on real hosts. */
 import { readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
-import type { CommandOf, GuestCommand } from "@berth/agent/jobs/commands/command-table";
-import { policyTokenPath } from "@berth/agent/store/jobs-path";
+import type { CommandOf, GuestCommand } from "@berth/agent/commands/command-table";
+import { policyTokenPath } from "@berth/fleet/store/jobs-path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { monitor } from "../../differential/observe.ts";
 import { nasPath } from "../../support/fleet/fleet-host.ts";

@@ -1,7 +1,7 @@
 /** No caller can fence a reachable host, whether through the CLI, the socket, HTTP or a remote command. */
 import { request } from "node:http";
 import { startApi } from "@berth/agent/api/start-api";
-import { readAudit } from "@berth/agent/membership/audit-trail";
+import { readAudit } from "@berth/fleet/membership/audit-trail";
 import { expect, it, onTestFinished } from "vitest";
 import type { DaemonFleet } from "../../../packages/agent/test/daemon/daemon-fleet.ts";
 import { builtGuest } from "../../../packages/agent/test/daemon/daemon-guests.ts";

@@ -4,7 +4,7 @@ import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { agentClient } from "@berth/agent/api/client";
-import { policyTokenPath } from "@berth/agent/store/jobs-path";
+import { policyTokenPath } from "@berth/fleet/store/jobs-path";
 import { expect, test } from "vitest";
 import { embeddedHosts, thisCheckout, waitOptions } from "../../support/embedded-hosts.ts";
 

@@ -1,6 +1,6 @@
 import { join } from "node:path";
-import { openFleetHome } from "@berth/agent/membership/fleet-home";
-import { makeFleet } from "@berth/agent/membership/make-fleet";
+import { openFleetHome } from "@berth/fleet/membership/fleet-home";
+import { makeFleet } from "@berth/fleet/membership/make-fleet";
 import { expect, it } from "vitest";
 import { startFakeFleet } from "../../../packages/cli/test/support/fake-agent.ts";
 import { run } from "../../../packages/cli/test/support/terminal-double.ts";

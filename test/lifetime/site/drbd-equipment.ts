@@ -1,7 +1,7 @@
 /** Two hosts that mirror two volume groups, and a witness. Each has its own kernel, and they share no storage. */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { profiles } from "@berth/claims";
+import { makeFleet } from "@berth/fleet/membership/make-fleet";
 import { Installation } from "../../storage/lab/hypervisor.ts";
 import { Lab } from "../../storage/lab/lab.ts";
 import type { HostName } from "../../storage/lab/machine.ts";

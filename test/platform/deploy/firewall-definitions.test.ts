@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { defaultMoveSettings, directPorts } from "@berth/runtime/config/move-settings";
 import { expect, it } from "vitest";
-import { defaultPorts, portName } from "../../../packages/agent/src/core/host-facts/port-diagnosis.ts";
+import { defaultPorts, portName } from "../../../packages/fleet/src/ports/port-diagnosis.ts";
 import { defaultListen, withNextPort } from "../../../packages/p2p/src/discovery/addresses.ts";
 
 const read = (file: string) => readFileSync(new URL(`../../../deploy/firewall/${file}`, import.meta.url), "utf8");

@@ -14,7 +14,7 @@ function digestOf(test: string, changes = {}): string {
 }
 
 it.each([
-  ["packages/agent/src/index.ts", ["plain", "manual"]],
+  ["packages/agent/src/daemon/agent.ts", ["plain", "manual"]],
   ["deploy/set-up.sh", ["plain", "manual"]],
   ["package-lock.json", ["plain", "manual"]],
   ["test/fleet/plain.test.ts", ["plain"]],

@@ -23,7 +23,7 @@ export const areas: Readonly<Record<string, Area>> = {
     ],
   },
   faults: {
-    sources: inPackages("agent", "claims", "dead-man", "p2p", "runtime"),
+    sources: inPackages("agent", "claims", "dead-man", "fleet", "host-policy", "p2p", "runtime"),
     suites: ["integration", "system", "faults", "bench"],
     // One file for each kind: power, network, agent, storage, lock, clock, operator, libvirtd and state disk.
     gate: [
@@ -37,7 +37,7 @@ export const areas: Readonly<Record<string, Area>> = {
         "manual-actions",
       ),
       "packages/agent/test/drivers/libvirt-connection.system.test.ts",
-      "packages/agent/test/store/record-store.system.test.ts",
+      "packages/fleet/test/store/record-store.system.test.ts",
     ],
   },
   fencing: {
@@ -51,7 +51,7 @@ export const areas: Readonly<Record<string, Area>> = {
     gate: ["test/fleet/standby/{agent-crashes,stopped-guest}.system.test.ts"],
   },
   membership: {
-    sources: [...inPackages("p2p"), ...inAgent("membership"), "packages/cli/src/membership/"],
+    sources: [...inPackages("p2p", "fleet"), ...inAgent("membership"), "packages/cli/src/membership/"],
     suites: ["integration", "firewall"],
     gate: [
       "packages/agent/test/membership/joining.integration.test.ts",
@@ -61,7 +61,7 @@ export const areas: Readonly<Record<string, Area>> = {
     ],
   },
   policy: {
-    sources: [...inPackages("policy", "planner", "model", "domain-xml"), "packages/cli/src/editor/"],
+    sources: [...inPackages("policy", "host-policy", "planner", "model", "domain-xml"), "packages/cli/src/editor/"],
     suites: ["integration", "system", "editor"],
     gate: [
       "packages/policy/test/**/*.integration.test.ts",
@@ -70,7 +70,10 @@ export const areas: Readonly<Record<string, Area>> = {
     ],
   },
   cost: {
-    sources: [...inPackages("policy", "planner"), ...inAgent("policy", "converge", "jobs", "status", "api/page")],
+    sources: [
+      ...inPackages("policy", "host-policy", "planner"),
+      ...inAgent("rollout", "converge", "commands", "jobs", "status", "api/page"),
+    ],
     suites: ["cost"],
     gate: ["test/cost/*.test.ts"],
   },
@@ -94,7 +97,7 @@ export const areas: Readonly<Record<string, Area>> = {
     gate: ["test/fleet/migration/live-move.system.test.ts", ...failures("readiness")],
   },
   "guest commands": {
-    sources: [...inAgent("operations", "jobs"), ...inPackages("records"), "packages/cli/src/guests/"],
+    sources: [...inAgent("operations", "commands", "jobs"), ...inPackages("records"), "packages/cli/src/guests/"],
     suites: ["copies", "disks", "tasks", "interruptions", "life", "everyday", "vm"],
     gate: [
       "test/fleet/disks/{backup,commands,dissolve,failover,half-copies,interruptions,removed-host,reused-names,volumes}.system.test.ts",
@@ -104,12 +107,12 @@ export const areas: Readonly<Record<string, Area>> = {
     ],
   },
   backups: {
-    sources: [...inAgent("backups", "jobs"), "packages/records/src/backups/", "packages/storage/src/backups/"],
+    sources: [...inAgent("commands", "jobs"), "packages/records/src/backups/", "packages/storage/src/backups/"],
     suites: ["backups"],
     gate: ["test/fleet/backups/{backups,confirmations,restores,storage}.system.test.ts"],
   },
   lifetime: {
-    sources: inPackages("agent", "claims", "cli", "dead-man", "planner", "records", "storage"),
+    sources: inPackages("agent", "claims", "cli", "dead-man", "fleet", "host-policy", "planner", "records", "storage"),
     suites: ["lifetime", "lifetime-pools"],
     gate: ["test/lifetime/fixed-sequence.system.test.ts"],
   },
@@ -160,12 +163,16 @@ export const areas: Readonly<Record<string, Area>> = {
     gate: ["test/platform/deploy/{package-lifecycle,shutdown-order}.system.test.ts"],
   },
   compatibility: {
-    sources: [...inPackages("cli", "records"), ...inAgent("api", "guests", "operations", "jobs", "status")],
+    sources: [...inPackages("cli", "records"), ...inAgent("api", "guests", "operations", "commands", "jobs", "status")],
     suites: ["compatibility"],
     gate: ["test/fleet/compatibility/stopped.system.test.ts"],
   },
   upgrade: {
-    sources: ["deploy/", ...inPackages("claims", "p2p", "records"), ...inAgent("api", "operations", "jobs", "store")],
+    sources: [
+      "deploy/",
+      ...inPackages("claims", "fleet", "p2p", "records"),
+      ...inAgent("api", "operations", "commands", "jobs"),
+    ],
     suites: ["upgrade", "releases"],
     gate: [
       "test/platform/deploy/package-upgrade.system.test.ts",

@@ -108,7 +108,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
       "packages/dead-man/test/{dead-man,disks}.system.test.ts",
       "packages/agent/test/drivers/cloud/cloud-fleet.integration.test.ts",
       "packages/agent/test/drivers/libvirt-connection.system.test.ts",
-      "packages/agent/test/store/record-store.system.test.ts",
+      "packages/fleet/test/store/record-store.system.test.ts",
       "packages/cli/test/library-faults.integration.test.ts",
       "packages/*/test/**/simulation.integration.test.ts",
       "packages/p2p/test/**/{hostile-peers,paths,silent-losses,suspicion}.integration.test.ts",

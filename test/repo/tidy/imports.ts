@@ -15,6 +15,20 @@ export const layers: Readonly<Record<string, readonly string[]>> = {
   drivers: ["model", "domain-xml", "claims", "planner", "node-libvirt", "runtime", "storage"],
   p2p: ["model", "claims", "records", "runtime"],
   "dead-man": ["claims", "node-libvirt", "runtime", "drivers", "p2p"],
+  fleet: ["model", "policy", "claims", "records", "runtime", "p2p", "dead-man"],
+  "host-policy": [
+    "model",
+    "policy",
+    "domain-xml",
+    "claims",
+    "planner",
+    "records",
+    "runtime",
+    "storage",
+    "drivers",
+    "p2p",
+    "fleet",
+  ],
   agent: [
     "model",
     "policy",
@@ -28,8 +42,10 @@ export const layers: Readonly<Record<string, readonly string[]>> = {
     "drivers",
     "p2p",
     "dead-man",
+    "fleet",
+    "host-policy",
   ],
-  sandbox: ["claims", "runtime", "drivers", "agent"],
+  sandbox: ["claims", "runtime", "drivers", "fleet", "agent"],
   cockpit: ["agent"],
   cli: [
     "model",
@@ -41,19 +57,20 @@ export const layers: Readonly<Record<string, readonly string[]>> = {
     "storage",
     "p2p",
     "dead-man",
+    "fleet",
+    "host-policy",
     "agent",
     "sandbox",
   ],
-  sim: ["model", "domain-xml", "claims", "records", "runtime", "p2p", "agent"],
+  sim: ["model", "domain-xml", "claims", "records", "runtime", "p2p", "fleet", "agent"],
 };
 
 /** The directories of `packages/agent/src` in dependency order. Each imports only from those before it. */
 export const agentLayers: readonly string[] = [
-  "store",
   "core",
   "membership",
   "settings",
-  "policy",
+  "rollout",
   "guests",
   "storage",
   "pools",
@@ -61,9 +78,9 @@ export const agentLayers: readonly string[] = [
   "migration",
   "converge",
   "status",
-  "backups",
   "notify",
   "operations",
+  "commands",
   "jobs",
   "api",
   "handover",
@@ -80,7 +97,13 @@ const claimsLayers: readonly (readonly string[])[] = [
   ["index.ts", "testing.ts"],
 ];
 
-const directoryLayers = { agent: [...agentLayers, "index.ts"].map((directory) => [directory]), claims: claimsLayers };
+/** The engine runs the commands' tasks, and the commands use its schemas and its edits of policy. */
+const jobLayer = ["commands", "jobs"];
+
+const directoryLayers = {
+  agent: agentLayers.map((directory) => (jobLayer.includes(directory) ? jobLayer : [directory])),
+  claims: claimsLayers,
+};
 
 const againstLayers = "move the shared code to a lower layer, or emit an event that the higher layer subscribes to";
 
@@ -102,7 +125,17 @@ export function checkLayers(name: keyof typeof directoryLayers, files: readonly 
 }
 
 /** Workspaces that must list each exported module in `exports`. */
-const explicitExports = ["runtime", "storage", "drivers", "p2p", "dead-man", "agent", "sandbox"];
+const explicitExports = [
+  "runtime",
+  "storage",
+  "drivers",
+  "p2p",
+  "dead-man",
+  "fleet",
+  "host-policy",
+  "agent",
+  "sandbox",
+];
 
 export function checkExports(manifests: ReadonlyMap<string, Manifest>, paths: readonly string[]): Finding[] {
   return [...manifests].flatMap(([own, manifest]) =>

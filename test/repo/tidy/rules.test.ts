@@ -26,7 +26,7 @@ function problems(check: (files: SourceFile[]) => Finding[], path: string, text:
 }
 
 const pure = "packages/policy/src/a.ts";
-const store = "packages/agent/src/store/a.ts";
+const core = "packages/agent/src/core/a.ts";
 
 const checkAgentLayers = checkLayers.bind(undefined, "agent");
 const checkClaimsLayers = checkLayers.bind(undefined, "claims");
@@ -62,13 +62,7 @@ describe("tidy rules on violating code", () => {
       'import "../../model/src/a.ts";',
       "../../model/src/a.ts leaves",
     ],
-    [
-      "an import from a higher layer of the agent",
-      checkAgentLayers,
-      store,
-      'import "../api/a.ts";',
-      "store imports api",
-    ],
+    ["an import from a higher layer of the agent", checkAgentLayers, core, 'import "../api/a.ts";', "core imports api"],
     [
       "an import from a higher layer of claims",
       checkClaimsLayers,

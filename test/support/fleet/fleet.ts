@@ -7,8 +7,8 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, sta
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { type Profile, profiles } from "@berth/claims";
+import { makeFleet } from "@berth/fleet/membership/make-fleet";
 import { until } from "../until.ts";
 import { type DiskRecord, makeDisk, readDisk } from "./disk-record.ts";
 import { between, type Cut, Fabric } from "./fabric.ts";

@@ -1,4 +1,4 @@
-import { backupQuerySchema, listBackups } from "../backups/backup-list.ts";
+import { backupQuerySchema, listBackups } from "../commands/backups/backup-list.ts";
 import { envelope } from "../status/items/envelope.ts";
 import { RefusedRequest } from "./api-failure.ts";
 import { type Route, type RouteContext, route } from "./route.ts";

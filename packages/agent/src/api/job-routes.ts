@@ -1,6 +1,6 @@
 import * as z from "zod";
-import { rowOf } from "../jobs/commands/command-table.ts";
-import { jobRequestSchema } from "../jobs/commands/plan-job.ts";
+import { rowOf } from "../commands/command-table.ts";
+import { jobRequestSchema } from "../commands/plan-job.ts";
 import { text } from "../operations/operation.ts";
 import { envelope } from "../status/items/envelope.ts";
 import { RefusedRequest } from "./api-failure.ts";

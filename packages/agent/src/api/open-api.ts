@@ -1,8 +1,8 @@
 /** Describes the listed routes in OpenAPI 3.1. The agent loads this module only when a client asks for the document. */
 
 import type * as z from "zod";
+import { jobPlanSchema } from "../commands/job-plan.ts";
 import { release } from "../core/release.ts";
-import { jobPlanSchema } from "../jobs/commands/job-plan.ts";
 import type { Operation } from "../operations/operation.ts";
 import type { BodyName, ResponseBodies } from "./response-bodies.ts";
 import derived from "./response-schemas.json" with { type: "json" };

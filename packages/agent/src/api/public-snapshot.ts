@@ -1,7 +1,7 @@
 /** The agent's state for readers without a login. It has no operator's name, so no view of it can show one. */
 import type { GuestView, HostView } from "@berth/claims";
+import { anyOperator, reasonWithoutOperator, stopsInForce } from "@berth/fleet/membership/stops";
 import type { ReportedEvent } from "@berth/p2p/agent-notice";
-import { anyOperator, reasonWithoutOperator, stopsInForce } from "../membership/stops.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { type JobItem, jobOperatorPrefix } from "../status/items/job-items.ts";
 import { publicEvent } from "./public-events.ts";

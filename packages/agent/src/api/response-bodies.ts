@@ -4,12 +4,12 @@
  * `npm run reference` derives `response-schemas.json` from these types and their comments.
  */
 
+import type { Stopped } from "@berth/fleet/membership/stops";
 import type { MemberDocument } from "@berth/p2p/member-document";
 import type { PeerFenceResponse } from "@berth/records/replicas/replica-keeper";
+import type { JobPlan } from "../commands/job-plan.ts";
 import type { Attachment, ConsoleReply } from "../guests/console/console-calls.ts";
 import type { GuestCall, GuestDetails, Hardware, SnapshotItem } from "../guests/guest-calls.ts";
-import type { JobPlan } from "../jobs/commands/job-plan.ts";
-import type { Stopped } from "../membership/stops.ts";
 import type { CallResponse, MoveItem, MovePlan } from "../migration/calls.ts";
 import type { Plan } from "../operations/check-request.ts";
 import type { Command } from "../operations/command-table.ts";

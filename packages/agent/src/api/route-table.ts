@@ -4,13 +4,13 @@
  * the progress of jobs are fetched, for a limited time.
  */
 
+import { requireTrialHost, signRequestSchema } from "@berth/host-policy/rollout/sign-request";
 import * as z from "zod";
 import { type OperatorCall, operatorCalls } from "../migration/calls.ts";
 import { authoriseCallTo, isObserver, type OperationRequest } from "../operations/check-request.ts";
 import { commandTable, operationOf } from "../operations/command-table.ts";
 import { name, text } from "../operations/operation.ts";
 import { operateBody, ordersBody } from "../operations/request-schema.ts";
-import { requireTrialHost, signRequestSchema } from "../policy/rollout/sign-request.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { fleetOutages, incidentItem, isIncident } from "../status/incidents/incidents.ts";
 import { type Envelope, envelope } from "../status/items/envelope.ts";

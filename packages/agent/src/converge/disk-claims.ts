@@ -3,6 +3,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { DiskRequest, DiskResponse, GuestId, GuestView } from "@berth/claims";
 import { type GuestDisk, volumeNameIn, writeInline } from "@berth/domain-xml";
+import { effectiveDefinition } from "@berth/host-policy/effective-definition";
 import { definedDisks, isAttached, isDefined, isReleased, type WantedDisk } from "@berth/records/disk-users";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { Pool } from "@berth/runtime/config/pool";
@@ -12,7 +13,6 @@ import type { Volumes } from "@berth/storage/volumes";
 import type { HostContext } from "../core/host-context.ts";
 import type { ProtocolLoop } from "../core/protocol-loop.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
-import { effectiveDefinition } from "../policy/effective-definition.ts";
 import type { DiskAccess } from "../storage/disk-access.ts";
 import type { StateRecordStore } from "../storage/records/state-record-store.ts";
 import type { StateRecorder } from "../storage/records/state-recorder.ts";

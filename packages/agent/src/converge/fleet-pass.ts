@@ -7,6 +7,8 @@
 import { join } from "node:path";
 import { type GuestId, type GuestView, type HostView, isFirstEpoch } from "@berth/claims";
 import type { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
+import { guestHold } from "@berth/fleet/membership/holds";
+import type { PolicyInForce } from "@berth/host-policy/policy-in-force";
 import { type EnvironmentPromise, hypervisorOf, isManagedType, type Ownership } from "@berth/model";
 import { defaultPlannerSettings, type PromisePlan, type Step, volumePath } from "@berth/planner";
 import { dependenciesOf } from "@berth/policy";
@@ -14,8 +16,6 @@ import { hasNeverRun } from "@berth/records/start/first-start";
 import type { StartCheck } from "@berth/records/start/start-check";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { HostContext } from "../core/host-context.ts";
-import type { PolicyInForce } from "../core/policy-in-force.ts";
-import { guestHold } from "../membership/holds.ts";
 import { ConnectionCaches } from "./connection-caches.ts";
 import { DiskClaims, type DiskClaimsDependencies } from "./disk-claims.ts";
 import type { ManagedPass } from "./managed-pass.ts";

@@ -1,8 +1,8 @@
 import { tpmDevice, writeInline } from "@berth/domain-xml";
+import { promisedDefinition } from "@berth/host-policy/promised-definition";
 import type { GuestPromise } from "@berth/model";
 import { defaultPlannerSettings, volumePath } from "@berth/planner";
 import { canonify, deviceTag, firmwareTag, formatPolicy, quoted, tagValues } from "@berth/policy";
-import { promisedDefinition } from "../policy/promised-definition.ts";
 import { type Appending, freeLabel, selfStarting, shortDigest } from "./generated-policy.ts";
 import { hasLogin, type NewGuest, panicDevice } from "./new-guest-schema.ts";
 import { inspectUserData } from "./user-data.ts";

@@ -1,13 +1,13 @@
 import { createHash } from "node:crypto";
 import { dirname, relative } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import type { PolicyInForce } from "@berth/host-policy/policy-in-force";
+import { hasErrors, loadPolicy } from "@berth/host-policy/policy-load";
+import type { PolicyLoad } from "@berth/host-policy/policy-load-types";
+import { PolicyMemo } from "@berth/host-policy/policy-memo";
+import { withFollowedPolicy } from "@berth/host-policy/rollout/followed-policy";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
-import type { PolicyInForce } from "../core/policy-in-force.ts";
 import { readKnownTypes } from "../guests/known-types.ts";
-import { hasErrors, loadPolicy } from "../policy/policy-load.ts";
-import type { PolicyLoad } from "../policy/policy-load-types.ts";
-import { PolicyMemo } from "../policy/policy-memo.ts";
-import { withFollowedPolicy } from "../policy/rollout/followed-policy.ts";
 
 /** Polls the files, because editors write in several steps or replace them, and network file systems send no events. */
 export class PolicyLoader {

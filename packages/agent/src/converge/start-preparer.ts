@@ -1,4 +1,5 @@
 import type { GuestId, StateVersion } from "@berth/claims";
+import { promisedDefinition } from "@berth/host-policy/promised-definition";
 import { FormerFirmware } from "@berth/records/start/former-firmware";
 import { StartSequence, type StartSequencePorts } from "@berth/records/start/start-sequence";
 import type { HostContext } from "../core/host-context.ts";
@@ -6,7 +7,6 @@ import { promiseOf, taskOf } from "../core/tasks.ts";
 import { AppliedDefinitions } from "../guests/definitions/applied-definitions.ts";
 import { definitionIn } from "../guests/definitions/definition-in.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
-import { promisedDefinition } from "../policy/promised-definition.ts";
 import type { DiskAccess } from "../storage/disk-access.ts";
 import { type DiskDependencies, hostDiskPorts } from "../storage/records/disk-ports.ts";
 import { setFirmwareAside } from "../storage/records/firmware-state.ts";

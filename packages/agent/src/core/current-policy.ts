@@ -1,8 +1,8 @@
 import type { GuestId, Mode, PromisedGuest } from "@berth/claims";
+import type { PolicyInForce } from "@berth/host-policy/policy-in-force";
 import { type GuestPromise, isManagedType } from "@berth/model";
 import { canBeBuilt } from "@berth/planner";
 import type { VolumeResolver } from "@berth/storage";
-import type { PolicyInForce } from "./policy-in-force.ts";
 
 /** The current policy and the values derived from it. Only the policy service writes this state. */
 export class PolicyState {

@@ -1,5 +1,5 @@
 /**
- * Recognizes what stored events, stored jobs and the join protocol state without a code or field. No other file may
+ * Recognizes what stored events and stored jobs state without a code or field. No other file may
  * branch on Berth's own wording. These texts are formats: do not update them when a message is reworded.
  */
 
@@ -21,13 +21,4 @@ export function encodeWarning(sentence: string): string {
 
 export function isWarning(sentence: string): boolean {
   return sentence.startsWith(warningPrefix);
-}
-
-/** The join protocol is strict and negotiates no features, so this sentence remains its wire format for the role. */
-export function encodeRoleRefusal(admitted: string, requested: string): string {
-  return `the token admits a host as ${admitted}, not as ${requested}`;
-}
-
-export function decodeRoleRefusal(why: string): "member" | "observer" | undefined {
-  return /^the token admits a host as (member|observer), /.exec(why)?.[1] as "member" | "observer" | undefined;
 }

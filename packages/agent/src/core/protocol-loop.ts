@@ -12,10 +12,10 @@ import type { Configuration, DurableRecord, Host, HostEvent, Message, Now, Send,
 import { commonWake, GossipBatcher, HostLoop } from "@berth/claims";
 import type { DeadManLink } from "@berth/dead-man/dead-man-link";
 import type { StandbyLink } from "@berth/dead-man/standby/standby-link";
+import type { RecordStore } from "@berth/fleet/store/record-store";
 import type { PeerNetwork } from "@berth/p2p/peer-network";
 import { WallTicks } from "@berth/runtime/clock/wall-ticks";
 import { processTimer } from "@berth/runtime/process/process-timer";
-import type { RecordStore } from "../store/record-store.ts";
 import type { HostContext } from "./host-context.ts";
 import type { LeaseWorker } from "./lease/lease-worker.ts";
 

@@ -1,10 +1,10 @@
-/** The entry point of the thread that `policy/policy-worker.ts` starts. It gets one request at a time. */
+/** The entry point of the thread that `host-policy/src/policy-worker.ts` starts. It gets one request at a time. */
 import { setPriority } from "node:os";
 import { parentPort, workerData } from "node:worker_threads";
+import { evaluateInThread } from "@berth/host-policy/evaluation-thread";
+import type { ThreadSettings } from "@berth/host-policy/policy-worker";
+import type { WorkerRequest } from "@berth/host-policy/worker-evaluation";
 import type { EditRequest } from "../jobs/policy-edits/edit-thread.ts";
-import { evaluateInThread } from "../policy/evaluation-thread.ts";
-import type { ThreadSettings } from "../policy/policy-worker.ts";
-import type { WorkerRequest } from "../policy/worker-evaluation.ts";
 
 setPriority((workerData as ThreadSettings).priority);
 

@@ -1,10 +1,10 @@
+import { peersOf } from "@berth/fleet/membership/member-readings";
 import { checkAddresses } from "@berth/p2p/discovery/addresses";
 import { loadNetworkKey } from "@berth/p2p/identity/network-key";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type AgentConfig, observerSocket } from "@berth/runtime/config/agent-config";
 import { parseHttpAddress } from "../api/http-address.ts";
 import { checkSocketPath } from "../api/unix-socket.ts";
-import { peersOf } from "../membership/member-readings.ts";
 
 /** Runs the checks that the agent makes as it starts, and that the schema of the configuration does not cover. */
 export function startupFaults({

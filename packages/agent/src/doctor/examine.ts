@@ -1,7 +1,7 @@
 import { join } from "node:path";
+import { openFleetHome } from "@berth/fleet/membership/fleet-home";
 import type { FleetHome } from "@berth/p2p/member-document";
 import { AgentError } from "@berth/runtime/agent-error";
-import { openFleetHome } from "../membership/fleet-home.ts";
 import { berthChecks } from "./berth-checks.ts";
 import { fencingCheck } from "./fencing-check.ts";
 import { guestChecks } from "./guest-checks.ts";

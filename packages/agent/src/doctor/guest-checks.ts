@@ -1,12 +1,12 @@
 import { existsSync } from "node:fs";
+import { diskHostFor } from "@berth/host-policy/disk-host";
+import { identityFindings } from "@berth/host-policy/identity-findings";
+import { loadPolicy } from "@berth/host-policy/policy-load";
+import { withFollowedPolicy } from "@berth/host-policy/rollout/followed-policy";
+import { storageFindings } from "@berth/host-policy/storage-findings";
 import { type Diagnostic, hypervisorOf, operands, shellWord } from "@berth/model";
 import { typesToQuery } from "@berth/runtime/config/berth-config";
 import { BerthHost } from "../converge/converge.ts";
-import { diskHostFor } from "../policy/disk-host.ts";
-import { identityFindings } from "../policy/identity-findings.ts";
-import { loadPolicy } from "../policy/policy-load.ts";
-import { withFollowedPolicy } from "../policy/rollout/followed-policy.ts";
-import { storageFindings } from "../policy/storage-findings.ts";
 import { storageHostOf } from "../storage/storage-host.ts";
 import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
 import { protectionOf, storageOf } from "./protection.ts";

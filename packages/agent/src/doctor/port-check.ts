@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
 import { createServer } from "node:net";
+import { openingAdvice } from "@berth/fleet/ports/port-diagnosis";
 import { defaultListen } from "@berth/p2p/discovery/addresses";
 import { AgentError } from "@berth/runtime/agent-error";
 import { agentClient } from "../api/client.ts";
-import { openingAdvice } from "../core/host-facts/port-diagnosis.ts";
 import { listed } from "../status/findings/finding.ts";
 import { suspectsFirewall } from "../status/findings/port-findings.ts";
 import type { PortCheck } from "../status/health/port-monitor.ts";

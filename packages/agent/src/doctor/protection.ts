@@ -1,10 +1,10 @@
 import { existsSync } from "node:fs";
+import { type CheckContext, effectiveDefinition } from "@berth/host-policy/effective-definition";
+import { fencedDisk } from "@berth/host-policy/fenced-disks";
+import { guestRule } from "@berth/host-policy/promised-guests";
+import { lateWriteStoppers } from "@berth/host-policy/write-protection";
 import { type GuestPromise, isManagedType } from "@berth/model";
 import { classifyDisk, FenceCoverage } from "@berth/storage";
-import { type CheckContext, effectiveDefinition } from "../policy/effective-definition.ts";
-import { fencedDisk } from "../policy/fenced-disks.ts";
-import { guestRule } from "../policy/promised-guests.ts";
-import { lateWriteStoppers } from "../policy/write-protection.ts";
 import { listed } from "../status/findings/finding.ts";
 import { type CheckedHost, type CheckResult, ok, warning } from "./host-check.ts";
 

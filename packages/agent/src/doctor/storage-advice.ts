@@ -1,11 +1,11 @@
 import { existsSync } from "node:fs";
 import { guestDisks, parseXml } from "@berth/domain-xml";
+import { definitionsPath } from "@berth/fleet/store/definitions-path";
+import { type CheckContext, effectiveDefinition } from "@berth/host-policy/effective-definition";
 import type { GuestPromise } from "@berth/model";
 import { adviseOn, type ClassifiedDisk, classifyDisk, isOnScsiUnits, type StorageHost } from "@berth/storage";
-import { type CheckContext, effectiveDefinition } from "../policy/effective-definition.ts";
 import { listed } from "../status/findings/finding.ts";
 import { StateRecordStore } from "../storage/records/state-record-store.ts";
-import { definitionsPath } from "../store/definitions-path.ts";
 import { type CheckResult, warning } from "./host-check.ts";
 
 /** Disks examined concurrently. The limit is low because each Ceph tool uses 60 MB of memory. */

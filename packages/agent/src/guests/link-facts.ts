@@ -1,8 +1,8 @@
 import { networkInterfaces } from "node:os";
 import { attributeOf, childrenNamed, descend, parseXml, type XmlElement } from "@berth/domain-xml";
+import { probeHypervisors } from "@berth/host-policy/host-facts/hypervisor-probe";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { readOrUndefined } from "@berth/runtime/state/read-text";
-import { probeHypervisors } from "../core/host-facts/hypervisor-probe.ts";
 import type { Link, LinkFacts } from "./inspection-calls.ts";
 
 /** The first major version of libvirt that tags traffic on an ordinary Linux bridge. */

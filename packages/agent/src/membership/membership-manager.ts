@@ -8,6 +8,17 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Configuration, HostId, OperatorCommand, VoterId } from "@berth/claims";
+import { FileWatch } from "@berth/fleet/membership/file-watch";
+import { fleetPaths, lockFleetFiles } from "@berth/fleet/membership/fleet-files";
+import { openFleetHome, saveMembers } from "@berth/fleet/membership/fleet-home";
+import { fleetKeyFile } from "@berth/fleet/membership/fleet-key";
+import { changeMembers } from "@berth/fleet/membership/fleet-ledger";
+import { JoinService } from "@berth/fleet/membership/join-service";
+import { ListNumbers } from "@berth/fleet/membership/list-numbers";
+import { withSelfReport } from "@berth/fleet/membership/member-changes";
+import { changeOfSelf, changesOf, peersOf, type SelfReport, selfReport } from "@berth/fleet/membership/member-readings";
+import { RemovalNotifier } from "@berth/fleet/membership/removal-notifier";
+import { VoterManager } from "@berth/fleet/membership/voter-manager";
 import type { NoticeChannel } from "@berth/p2p/agent-notice";
 import type { HostKey } from "@berth/p2p/identity/host-key";
 import type { FleetHome, MemberDocument } from "@berth/p2p/member-document";
@@ -15,17 +26,6 @@ import type { Member, PeerNetwork } from "@berth/p2p/peer-network";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { AgentLog } from "@berth/runtime/process/agent-log";
 import type { NoticeHandlers, Service } from "../core/service.ts";
-import { FileWatch } from "./file-watch.ts";
-import { fleetPaths, lockFleetFiles } from "./fleet-files.ts";
-import { openFleetHome, saveMembers } from "./fleet-home.ts";
-import { fleetKeyFile } from "./fleet-key.ts";
-import { changeMembers } from "./fleet-ledger.ts";
-import { JoinService } from "./join-service.ts";
-import { ListNumbers } from "./list-numbers.ts";
-import { withSelfReport } from "./member-changes.ts";
-import { changeOfSelf, changesOf, peersOf, type SelfReport, selfReport } from "./member-readings.ts";
-import { RemovalNotifier } from "./removal-notifier.ts";
-import { VoterManager } from "./voter-manager.ts";
 
 /** Lets the new list reach a removed host, and its confirmation return, before it is disconnected. */
 const disconnectDelayMs = 200;

@@ -6,11 +6,11 @@
  * guest that an operator paused. `vouched` confirms that disks which libvirt considers local are shared.
  */
 
+import { signRequestSchema } from "@berth/host-policy/rollout/sign-request";
 import { guestId as guest, hostId as host } from "@berth/p2p/schemas/common-schema";
 import { z } from "zod";
 import { guestCalls } from "../guests/guest-calls.ts";
 import { inspectionCalls } from "../guests/inspection-calls.ts";
-import { signRequestSchema } from "../policy/rollout/sign-request.ts";
 
 const id = z.string().regex(/^[0-9a-f]{32}$/);
 const text = z.string();

@@ -1,7 +1,7 @@
 import type { HostId } from "@berth/claims";
+import { guestHold, holdAgainst, refuseHeld } from "@berth/fleet/membership/holds";
 import { type Job, needsQuorum, stepTraits } from "@berth/records/jobs/job";
 import { AgentError } from "@berth/runtime/agent-error";
-import { guestHold, holdAgainst, refuseHeld } from "../membership/holds.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";
 import { rulesOfChosenHosts } from "./chosen-hosts.ts";

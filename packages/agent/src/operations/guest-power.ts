@@ -1,9 +1,9 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { type GuestId, type HostSummary, type LogEvent, stopCommandMs } from "@berth/claims";
 import type { Hypervisor } from "@berth/drivers/hypervisor";
+import { lastStopOrder, stopOutcome } from "@berth/fleet/membership/stops";
 import type { RebootCommand } from "@berth/p2p/agent-notice";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
-import { lastStopOrder, stopOutcome } from "../membership/stops.ts";
 
 export interface GuestPowerDependencies {
   readonly eventLog: { write(event: LogEvent): void };

@@ -1,7 +1,7 @@
 import { fenceRefusal, type HostId } from "@berth/claims";
+import { hostHold, refuseHeld } from "@berth/fleet/membership/holds";
 import { closestWord } from "@berth/policy/closest-word";
 import { AgentError } from "@berth/runtime/agent-error";
-import { hostHold, refuseHeld } from "../membership/holds.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { type Reachability, reachabilityByHost } from "../status/views/reachability.ts";
 import type { Context } from "./operation.ts";

@@ -1,6 +1,8 @@
 /** The single path for local and remote operator commands: authorize, validate, audit, execute. */
 
 import type { HostEvent, HostId, OperatorCommand } from "@berth/claims";
+import { type AuditEntry, appendAuditAsync } from "@berth/fleet/membership/audit-trail";
+import { holdAgainst } from "@berth/fleet/membership/holds";
 import type { NoticeChannel, RemoteCommand } from "@berth/p2p/agent-notice";
 import type { FleetHome } from "@berth/p2p/member-document";
 import type { PeerNetwork } from "@berth/p2p/peer-network";
@@ -8,8 +10,6 @@ import type { StartCheck } from "@berth/records/start/start-check";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import type { NoticeHandlers, Service } from "../core/service.ts";
-import { type AuditEntry, appendAuditAsync } from "../membership/audit-trail.ts";
-import { holdAgainst } from "../membership/holds.ts";
 import type { CallRequest } from "../migration/calls.ts";
 import type { MigrationRpc } from "../migration/migration-rpc.ts";
 import type { MoveRequests } from "../migration/source/move-requests.ts";

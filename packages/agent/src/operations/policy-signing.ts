@@ -1,10 +1,10 @@
 import type { HostId } from "@berth/claims";
+import { appendAuditAsync } from "@berth/fleet/membership/audit-trail";
+import { requirePusher } from "@berth/host-policy/rollout/policy-push";
+import { type SignRequest, signRequested } from "@berth/host-policy/rollout/sign-request";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { HostContext } from "../core/host-context.ts";
-import { appendAuditAsync } from "../membership/audit-trail.ts";
 import type { MigrationRpc } from "../migration/migration-rpc.ts";
-import { requirePusher } from "../policy/rollout/policy-push.ts";
-import { type SignRequest, signRequested } from "../policy/rollout/sign-request.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";
 

@@ -5,6 +5,7 @@
  * anything happens.
  */
 import type { HostId } from "@berth/claims";
+import type { AuditEntry } from "@berth/fleet/membership/audit-trail";
 import type { NoticeChannel, RemoteCommand } from "@berth/p2p/agent-notice";
 import type { FleetMember } from "@berth/p2p/member-document";
 import type { MemberStatus } from "@berth/p2p/peer-network";
@@ -13,7 +14,6 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import { z } from "zod";
 import { Rpc } from "../core/rpc.ts";
 import type { NoticeHandlers, NoticeOf } from "../core/service.ts";
-import type { AuditEntry } from "../membership/audit-trail.ts";
 
 export type RemoteOutcome =
   /** The other host accepted the command and is executing it. */

@@ -6,6 +6,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { endsWith, type FleetHost, type HostId, hostEndings, isReplaced } from "@berth/claims";
+import { fleetPaths } from "@berth/fleet/membership/fleet-files";
 import { hostReports, type Report } from "@berth/p2p/schemas/host-reports";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
@@ -13,7 +14,6 @@ import { z } from "zod";
 import type { HostContext } from "../core/host-context.ts";
 import { readJsonFile } from "../core/json-file.ts";
 import type { NoticeHandlers, Service } from "../core/service.ts";
-import { fleetPaths } from "../membership/fleet-files.ts";
 
 export type StoredOrder = Report<"stored-orders">["orders"][number];
 

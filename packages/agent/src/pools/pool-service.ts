@@ -5,6 +5,7 @@ import { basename, dirname } from "node:path";
 import type { HostId } from "@berth/claims";
 import { readDisk, volumeNameIn } from "@berth/domain-xml";
 import { defineCephSecret, readQemuUser } from "@berth/drivers/libvirt/pool-access";
+import { fleetMark } from "@berth/host-policy/creation-tag";
 import { FillingVolumes } from "@berth/records/jobs/storage/filling-volumes";
 import {
   isAdoptable,
@@ -39,7 +40,6 @@ import { ownIpAddresses } from "../core/host-facts/ip-addresses.ts";
 import type { Rpc } from "../core/rpc.ts";
 import type { Service } from "../core/service.ts";
 import { promiseOf, taskOf } from "../core/tasks.ts";
-import { fleetMark } from "../policy/creation-tag.ts";
 import type { SettingsService } from "../settings/settings-service.ts";
 import { type BlockDeviceDependencies, GuestBlockDevices } from "./guest-block-devices.ts";
 import type { poolCalls } from "./pool-calls.ts";

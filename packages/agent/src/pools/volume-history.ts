@@ -3,14 +3,14 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { volumeName, volumeNameIn } from "@berth/domain-xml";
+import { jobsPath } from "@berth/fleet/store/jobs-path";
+import { fileTexts } from "@berth/host-policy/rollout/policy-bundle";
+import { intactDocument, storedNumbers } from "@berth/host-policy/rollout/policy-history";
 import type { StepKind } from "@berth/records/jobs/job";
 import { mapInSlices } from "@berth/runtime/process/time-slices";
 import * as z from "zod";
 import { readJsonFile } from "../core/json-file.ts";
-import { fileTexts } from "../policy/rollout/policy-bundle.ts";
-import { intactDocument, storedNumbers } from "../policy/rollout/policy-history.ts";
 import type { StateRecordStore } from "../storage/records/state-record-store.ts";
-import { jobsPath } from "../store/jobs-path.ts";
 
 const creatingSteps: readonly string[] = ["new-disk", "create-disk", "clone", "move-disk"] satisfies StepKind[];
 const storedJob = z.object({ job: z.object({ id: z.string(), steps: z.array(z.object({ kind: z.string() })) }) });

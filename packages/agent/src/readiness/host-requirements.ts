@@ -2,6 +2,7 @@ import type { GuestId } from "@berth/claims";
 import { isFirstEpoch, versionHost } from "@berth/claims";
 import { driverOf } from "@berth/drivers/driver-table";
 import type { HostFit, Requirement } from "@berth/drivers/host-fit";
+import { originalOf } from "@berth/host-policy/unchanged-promises";
 import type { GuestPromise } from "@berth/model";
 import { defaultPlannerSettings, volumePath } from "@berth/planner";
 import type { CheckGroup, RequirementPorts } from "@berth/records/readiness/readiness-check";
@@ -15,7 +16,6 @@ import { type DiskHost, diskHost, isRemoteMount, locatePath } from "@berth/stora
 import type { HostContext } from "../core/host-context.ts";
 import { taskOf } from "../core/tasks.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
-import { originalOf } from "../policy/unchanged-promises.ts";
 import { guestRequirements, type StartBasis } from "./guest-requirements.ts";
 
 interface Dependencies extends Pick<HostContext, "config" | "home" | "policy" | "domains"> {

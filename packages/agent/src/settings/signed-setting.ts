@@ -1,9 +1,9 @@
 import { hash, randomBytes } from "node:crypto";
+import { openFleetHome } from "@berth/fleet/membership/fleet-home";
+import { isSignedBy, signText } from "@berth/fleet/membership/fleet-key";
+import { fleetKeyOf } from "@berth/fleet/membership/fleet-ledger";
 import type { MemberDocument } from "@berth/p2p/member-document";
 import { type FleetSetting, readFleetSettings } from "@berth/runtime/config/fleet-settings";
-import { openFleetHome } from "../membership/fleet-home.ts";
-import { isSignedBy, signText } from "../membership/fleet-key.ts";
-import { fleetKeyOf } from "../membership/fleet-ledger.ts";
 
 /** @param value null removes the setting @throws AgentError NOT_AUTHORISED without the fleet key */
 export function signSetting(stateDir: string, key: string, value: unknown, secretText?: string): FleetSetting {

@@ -1,5 +1,6 @@
 import type { Action, Drawback, GossipEntry, HostId, HostView, PlacementSnapshot } from "@berth/claims";
 import type { DeadManHeartbeat, DeadManLiveness } from "@berth/dead-man/dead-man-link";
+import type { PolicyInForce } from "@berth/host-policy/policy-in-force";
 import type { GuestType, Observation } from "@berth/model";
 import type { HostFactsNotice, HostHealth, ReportedEvent } from "@berth/p2p/agent-notice";
 import type { MemberDocument } from "@berth/p2p/member-document";
@@ -9,7 +10,6 @@ import type { hostReports, Report, ReportKindWith } from "@berth/p2p/schemas/hos
 import type { StateRecord } from "@berth/records/state-record";
 import type { Pool } from "@berth/runtime/config/pool";
 import type { PassReport } from "../converge/pass-report.ts";
-import type { PolicyInForce } from "../core/policy-in-force.ts";
 import type { MoveItem } from "../migration/calls.ts";
 import type { LeaseChannelState } from "./health/lease-channel-monitor.ts";
 import type { PortFault } from "./health/port-monitor.ts";

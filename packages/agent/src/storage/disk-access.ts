@@ -4,6 +4,7 @@ import { isIP } from "node:net";
 import { type GuestId, type HostId, versionHost } from "@berth/claims";
 import { type GuestDisk, guestDisks, parseXml } from "@berth/domain-xml";
 import { guestProcess } from "@berth/drivers/libvirt/guest-process";
+import { promisedDefinition } from "@berth/host-policy/promised-definition";
 import { isActive, type Observation } from "@berth/model";
 import type { Member } from "@berth/p2p/peer-network";
 import { DiskKeeper, type DiskRequest } from "@berth/records/replicas/disk-keeper";
@@ -27,7 +28,6 @@ import {
 import type { HostContext } from "../core/host-context.ts";
 import { ownIpAddresses } from "../core/host-facts/ip-addresses.ts";
 import { promiseOf, realTimers, taskOf } from "../core/tasks.ts";
-import { promisedDefinition } from "../policy/promised-definition.ts";
 import { type AcquiredDisk, AcquiredDisks } from "./acquired-disks.ts";
 import { DiskClients } from "./disk-clients.ts";
 import type { StateRecordStore } from "./records/state-record-store.ts";

@@ -1,6 +1,7 @@
 /** Implements `scsi_reservations`: keeps this host registered with SCSI units, and preempts former owners. */
 
 import type { GuestId } from "@berth/claims";
+import { promisedDefinition } from "@berth/host-policy/promised-definition";
 import { isActive } from "@berth/model";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { mapInSlices } from "@berth/runtime/process/time-slices";
@@ -19,7 +20,6 @@ import {
 } from "@berth/storage";
 import type { HostContext } from "../core/host-context.ts";
 import type { Service } from "../core/service.ts";
-import { promisedDefinition } from "../policy/promised-definition.ts";
 import type { StateRecordStore } from "./records/state-record-store.ts";
 
 interface Dependencies extends Pick<HostContext, "eventLog"> {

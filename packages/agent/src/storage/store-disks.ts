@@ -2,6 +2,9 @@
 import { dirname } from "node:path";
 import type { HostId, LateWrites } from "@berth/claims";
 import { type GuestDisk, guestDisks, parseXml } from "@berth/domain-xml";
+import { fencedDisk } from "@berth/host-policy/fenced-disks";
+import { promisedDefinition } from "@berth/host-policy/promised-definition";
+import { hasLocks, lateWriteStoppers, type ProtectionSettings } from "@berth/host-policy/write-protection";
 import type { GuestPromise } from "@berth/model";
 import { statedText } from "@berth/planner";
 import type { RecordedDisk, StateRecord } from "@berth/records/state-record";
@@ -15,9 +18,6 @@ import {
   type StorageHost,
   type StoreState,
 } from "@berth/storage";
-import { fencedDisk } from "../policy/fenced-disks.ts";
-import { promisedDefinition } from "../policy/promised-definition.ts";
-import { hasLocks, lateWriteStoppers, type ProtectionSettings } from "../policy/write-protection.ts";
 
 export interface Store {
   readonly name: string;

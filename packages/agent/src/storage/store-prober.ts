@@ -10,6 +10,7 @@ import {
   StoreStamps,
   type StoreUser,
 } from "@berth/claims";
+import { originalOf } from "@berth/host-policy/unchanged-promises";
 import { type GuestPromise, isActive } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { type DiskHost, diskHost, probeConnectionDestroy, type StorageHost } from "@berth/storage";
@@ -17,7 +18,6 @@ import type { HostContext } from "../core/host-context.ts";
 import type { ProtocolLoop } from "../core/protocol-loop.ts";
 import { ReplicatedValue } from "../core/replicated-value.ts";
 import type { NoticeHandlers, NoticeOf, Service } from "../core/service.ts";
-import { originalOf } from "../policy/unchanged-promises.ts";
 import { GuestIo, type StoreUse } from "./guest-io.ts";
 import type { StateRecordStore } from "./records/state-record-store.ts";
 import { type Store, type StoreBasis, type StoredDisk, storedDisks } from "./store-disks.ts";

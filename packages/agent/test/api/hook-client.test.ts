@@ -2,12 +2,12 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { ownedGuestsPath } from "@berth/dead-man/owned-guests";
+import { promisedGuestsPath, writePromisedGuests } from "@berth/fleet/store/promised-guests-file";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { checksummedLine } from "@berth/runtime/state/checksummed-line";
 import { beforeEach, describe, expect, test } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { requestHookVerdict } from "../../src/api/hook/hook-client.ts";
-import { promisedGuestsPath, writePromisedGuests } from "../../src/store/promised-guests-file.ts";
 
 let directory = "";
 beforeEach(() => {

@@ -5,6 +5,7 @@ import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor"
 import { StateStore } from "@berth/drivers/embedded/index";
 import type { XmlResults, XmlView } from "@berth/drivers/hypervisor";
 import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
+import { loadPolicy } from "@berth/host-policy/policy-load";
 import type { Observation } from "@berth/model";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { type StepInit, stepOf } from "../../../../test/support/drivers/contract-host.ts";
@@ -13,7 +14,6 @@ import { FleetPass } from "../../src/converge/fleet-pass.ts";
 import type { PromiseReport } from "../../src/converge/pass-report.ts";
 import { PolicyState } from "../../src/core/current-policy.ts";
 import { DomainState } from "../../src/core/observed-domains.ts";
-import { loadPolicy } from "../../src/policy/policy-load.ts";
 import { fleetPolicy, type GuestLine } from "../policy/fleet-policy.ts";
 
 /** Unlike libvirt, the embedded hypervisor does not count the interfaces on a network, so the test sets the count. */

@@ -1,8 +1,8 @@
+import { decodeRoleRefusal, encodeRoleRefusal } from "@berth/fleet/membership/role-refusal";
 import { AgentError } from "@berth/runtime/agent-error";
 import { describe, expect, it } from "vitest";
 import { buildSnapshot } from "../../../../test/support/snapshot-builder.ts";
 import { failureOf } from "../../src/api/api-failure.ts";
-import { decodeRoleRefusal, encodeRoleRefusal } from "../../src/core/legacy-text.ts";
 import { portResults } from "../../src/doctor/port-check.ts";
 import { moveCalls } from "../../src/migration/calls.ts";
 import { followManualMigration } from "../../src/migration/source/manual-migration.ts";

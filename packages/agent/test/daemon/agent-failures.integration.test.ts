@@ -9,11 +9,11 @@ import { readTmpfsFile } from "@berth/dead-man/tmpfs-file";
 import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
 import { StateStore } from "@berth/drivers/embedded/index";
 import { processAt } from "@berth/drivers/libvirt/guest-process";
+import { openRecordStore } from "@berth/fleet/store/open-record-store";
 import { AgentError } from "@berth/runtime/agent-error";
 import { afterEach, describe, expect, test } from "vitest";
 import { DeadManChild } from "../../src/daemon/dead-man-child.ts";
 import type { AgentInit } from "../../src/daemon/start-agent.ts";
-import { openRecordStore } from "../../src/store/open-record-store.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest } from "./daemon-guests.ts";
 

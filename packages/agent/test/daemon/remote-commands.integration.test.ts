@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { changeMembers } from "@berth/fleet/membership/fleet-ledger";
+import { withMember } from "@berth/fleet/membership/member-changes";
 import { createHostKey } from "@berth/p2p/identity/host-key";
 import { describe, expect, test, vi } from "vitest";
-import { changeMembers } from "../../src/membership/fleet-ledger.ts";
-import { withMember } from "../../src/membership/member-changes.ts";
 import { hostItems } from "../../src/status/views/fleet-hosts.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest } from "./daemon-guests.ts";

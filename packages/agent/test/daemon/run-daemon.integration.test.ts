@@ -4,10 +4,10 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { createFleet, openFleetHome } from "@berth/fleet/membership/fleet-home";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { agentClient } from "../../src/api/client.ts";
-import { createFleet, openFleetHome } from "../../src/membership/fleet-home.ts";
 import { fleetPolicy } from "../policy/fleet-policy.ts";
 import { builtGuest } from "./daemon-guests.ts";
 

@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
+import { diagnosePort, openingAdvice } from "@berth/fleet/ports/port-diagnosis";
+import { probePort } from "@berth/fleet/ports/port-probe";
 import { expect, it } from "vitest";
-import { diagnosePort, openingAdvice } from "../../src/core/host-facts/port-diagnosis.ts";
-import { probePort } from "../../src/core/host-facts/port-probe.ts";
 import { portResults } from "../../src/doctor/port-check.ts";
 
 const peers = { purpose: "peers", port: 7946 } as const;

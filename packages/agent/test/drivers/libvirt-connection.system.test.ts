@@ -1,6 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openLibvirtHypervisor } from "@berth/drivers/libvirt/libvirt-hypervisor";
+import { hostClasses } from "@berth/host-policy/policy-load";
 import { type BerthConfig, defaultConfig } from "@berth/runtime/config/berth-config";
 import { beforeEach, expect, test } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd, startTestDriverLibvirtd } from "../../../../test/support/libvirtd.ts";
@@ -8,7 +9,6 @@ import { startRecordingProxy } from "../../../../test/support/recording-proxy.ts
 import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
 import { BerthHost } from "../../src/converge/converge.ts";
-import { hostClasses } from "../../src/policy/policy-load.ts";
 import { fleetPolicy, type GuestLine } from "../policy/fleet-policy.ts";
 import { expectQuiet } from "./state-matrix.ts";
 

@@ -1,12 +1,12 @@
 /** What a host with the fleet key signs for the jobs that reach it from other hosts. */
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
+import { makeFleet } from "@berth/fleet/membership/make-fleet";
 import { expect, test } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { type GuestJob, newJob } from "../../src/jobs/engine/job-schema.ts";
 import { JobSigning } from "../../src/jobs/engine/job-signing.ts";
 import { grantLifetimeMs } from "../../src/jobs/engine/job-store.ts";
-import { makeFleet } from "../../src/membership/make-fleet.ts";
 
 const resize = (cpus: number) => [{ kind: "policy", edit: { kind: "resize", cpus } } as const];
 const job = newJob({

@@ -1,6 +1,6 @@
+import { ownFiles } from "@berth/host-policy/rollout/policy-bundle";
 import { expect, test } from "vitest";
 import { PolicyDraft } from "../../src/jobs/policy-edits/policy-draft.ts";
-import { ownFiles } from "../../src/policy/rollout/policy-bundle.ts";
 
 const text = `bundle common site { classes: "rack1" expression => "any"; }
 bundle agent main { classes: "web" expression => "any"; "db" expression => "any", scope => "namespace"; }`;

@@ -1,17 +1,17 @@
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { profiles } from "@berth/claims";
+import { createFleet, openFleetHome, saveMembers } from "@berth/fleet/membership/fleet-home";
+import { loadFleetKey } from "@berth/fleet/membership/fleet-key";
+import { leaveFleet } from "@berth/fleet/membership/leave-fleet";
+import { makeFleet } from "@berth/fleet/membership/make-fleet";
+import { signMembers } from "@berth/fleet/membership/member-signing";
+import { openRecordStore } from "@berth/fleet/store/open-record-store";
+import { readPromisedGuests, writePromisedGuests } from "@berth/fleet/store/promised-guests-file";
 import { loadHostKey } from "@berth/p2p/identity/host-key";
 import { beforeEach, describe, expect, it } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
-import { createFleet, openFleetHome, saveMembers } from "../../src/membership/fleet-home.ts";
-import { loadFleetKey } from "../../src/membership/fleet-key.ts";
-import { leaveFleet } from "../../src/membership/leave-fleet.ts";
-import { makeFleet } from "../../src/membership/make-fleet.ts";
-import { signMembers } from "../../src/membership/member-signing.ts";
 import { StateRecordStore } from "../../src/storage/records/state-record-store.ts";
-import { openRecordStore } from "../../src/store/open-record-store.ts";
-import { readPromisedGuests, writePromisedGuests } from "../../src/store/promised-guests-file.ts";
 
 let directory: string;
 beforeEach(() => {

@@ -1,17 +1,17 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
+import { openFleetHome } from "@berth/fleet/membership/fleet-home";
+import { joinFleet, rekeyHost } from "@berth/fleet/membership/join-fleet";
+import { listenForJoins } from "@berth/fleet/membership/join-listener";
+import { readTokens, revokeTokens } from "@berth/fleet/membership/token-store";
+import { formatToken, parseToken } from "@berth/fleet/membership/token-text";
+import { openRecordStore } from "@berth/fleet/store/open-record-store";
 import { createHostKey, loadHostKey } from "@berth/p2p/identity/host-key";
 import { lpStream } from "@libp2p/utils";
 import { multiaddr } from "@multiformats/multiaddr";
 import { describe, expect, it } from "vitest";
 import { startBare } from "../../../../test/support/hostile-host.ts";
-import { openFleetHome } from "../../src/membership/fleet-home.ts";
-import { joinFleet, rekeyHost } from "../../src/membership/join-fleet.ts";
-import { listenForJoins } from "../../src/membership/join-listener.ts";
-import { readTokens, revokeTokens } from "../../src/membership/token-store.ts";
-import { formatToken, parseToken } from "../../src/membership/token-text.ts";
-import { openRecordStore } from "../../src/store/open-record-store.ts";
 import { MembershipFixture, type RunningHost, soon, upOf } from "./membership-fixture.ts";
 
 const refused = (why: RegExp) => ({ code: "TOKEN_REFUSED", message: expect.stringMatching(why) });

@@ -2,6 +2,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { OperatorCommand } from "@berth/claims";
+import { createFleet, openFleetHome } from "@berth/fleet/membership/fleet-home";
+import { invite } from "@berth/fleet/membership/invite";
+import { type JoinInit, joinFleet } from "@berth/fleet/membership/join-fleet";
+import { openRecordStore } from "@berth/fleet/store/open-record-store";
 import { loadHostKey } from "@berth/p2p/identity/host-key";
 import { Libp2pNetwork } from "@berth/p2p/libp2p-network";
 import type { FleetHome } from "@berth/p2p/member-document";
@@ -9,11 +13,7 @@ import type { PeerLogLine } from "@berth/p2p/peer-network";
 import { expect } from "vitest";
 import { ownLoopback } from "../../../../test/support/loopback.ts";
 import { ServiceGroup } from "../../src/daemon/service-group.ts";
-import { createFleet, openFleetHome } from "../../src/membership/fleet-home.ts";
-import { invite } from "../../src/membership/invite.ts";
-import { type JoinInit, joinFleet } from "../../src/membership/join-fleet.ts";
 import { MembershipManager } from "../../src/membership/membership-manager.ts";
-import { openRecordStore } from "../../src/store/open-record-store.ts";
 
 /** One host of a fleet on loopback, with real files, peer network and membership manager, but no ownership protocol. */
 export interface RunningHost {

@@ -1,13 +1,13 @@
 import { copyFileSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { openFleetHome, setHostAddresses } from "@berth/fleet/membership/fleet-home";
+import { fleetKeyFile, fleetKeyHash, loadFleetKey } from "@berth/fleet/membership/fleet-key";
+import { changeMembers, rotateFleetKey } from "@berth/fleet/membership/fleet-ledger";
+import { withoutMember, withRole, withSelfReport } from "@berth/fleet/membership/member-changes";
+import { signMembers } from "@berth/fleet/membership/member-signing";
 import { createRawKey, privateKeyOf } from "@berth/p2p/identity/ed25519";
 import { multiaddr } from "@multiformats/multiaddr";
 import { describe, expect, it } from "vitest";
-import { openFleetHome, setHostAddresses } from "../../src/membership/fleet-home.ts";
-import { fleetKeyFile, fleetKeyHash, loadFleetKey } from "../../src/membership/fleet-key.ts";
-import { changeMembers, rotateFleetKey } from "../../src/membership/fleet-ledger.ts";
-import { withoutMember, withRole, withSelfReport } from "../../src/membership/member-changes.ts";
-import { signMembers } from "../../src/membership/member-signing.ts";
 import { freeAddress, MembershipFixture, type RunningHost, soon, upOf } from "./membership-fixture.ts";
 
 type Three = readonly [RunningHost, RunningHost, RunningHost];

@@ -1,11 +1,11 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
+import { openFleetHome } from "@berth/fleet/membership/fleet-home";
+import { RemovalNotifier } from "@berth/fleet/membership/removal-notifier";
 import { loadHostKey } from "@berth/p2p/identity/host-key";
 import { expect, it, onTestFinished } from "vitest";
 import { recordingLog } from "../../../../test/support/fake-agent.ts";
-import { openFleetHome } from "../../src/membership/fleet-home.ts";
-import { RemovalNotifier } from "../../src/membership/removal-notifier.ts";
 import { MembershipFixture, type RunningHost } from "./membership-fixture.ts";
 
 it("dials a removed host at the address that peer_addresses gives it", async () => {

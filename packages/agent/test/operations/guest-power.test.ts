@@ -1,6 +1,6 @@
+import { type KnownStop, stopOutcome } from "@berth/fleet/membership/stops";
 import { expect, it } from "vitest";
 import { buildSnapshot } from "../../../../test/support/snapshot-builder.ts";
-import { type KnownStop, stopOutcome } from "../../src/membership/stops.ts";
 import { checkRequest } from "../../src/operations/check-request.ts";
 import type { Command } from "../../src/operations/command-table.ts";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";

@@ -1,12 +1,12 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { changedGuests } from "@berth/host-policy/changed-guests";
+import { loadPolicy } from "@berth/host-policy/policy-load";
+import { PolicyMemo } from "@berth/host-policy/policy-memo";
+import { promisedMemoryKib } from "@berth/host-policy/promised-definition";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { expect, it } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
-import { changedGuests } from "../../src/policy/changed-guests.ts";
-import { loadPolicy } from "../../src/policy/policy-load.ts";
-import { PolicyMemo } from "../../src/policy/policy-memo.ts";
-import { promisedMemoryKib } from "../../src/policy/promised-definition.ts";
 import { fleetPolicy, type GuestLine } from "./fleet-policy.ts";
 
 const guest = (name: string, memory = 65536, type = "test") => ({

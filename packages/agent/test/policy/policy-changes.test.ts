@@ -2,6 +2,9 @@
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { PromisedGuest } from "@berth/claims";
+import { loadPolicy } from "@berth/host-policy/policy-load";
+import { promisedDefinition } from "@berth/host-policy/promised-definition";
+import { follow } from "@berth/host-policy/rollout/followed-policy";
 import type { GuestPromise } from "@berth/model";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
@@ -10,9 +13,6 @@ import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { importedPolicy } from "../../src/converge/imported-policy.ts";
 import { PolicyService } from "../../src/converge/policy-service.ts";
 import { HostHypervisors } from "../../src/guests/host-hypervisors.ts";
-import { loadPolicy } from "../../src/policy/policy-load.ts";
-import { promisedDefinition } from "../../src/policy/promised-definition.ts";
-import { follow } from "../../src/policy/rollout/followed-policy.ts";
 import { hostContext } from "../core/host-context.ts";
 
 /** A policy service whose policies each come in a directory of their own, as pushed ones do. */

@@ -1,11 +1,11 @@
 import { utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { readHostFacts } from "@berth/host-policy/host-facts/host-facts";
+import { loadPolicy } from "@berth/host-policy/policy-load";
+import { PolicyMemo } from "@berth/host-policy/policy-memo";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { beforeEach, expect, test } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
-import { readHostFacts } from "../../src/core/host-facts/host-facts.ts";
-import { loadPolicy } from "../../src/policy/policy-load.ts";
-import { PolicyMemo } from "../../src/policy/policy-memo.ts";
 import { VersionDaemon } from "../drivers/version-daemon.ts";
 
 let directory: string;

@@ -2,6 +2,7 @@
 
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { promisedGuestsPath, readPromisedGuests, writePromisedGuests } from "@berth/fleet/store/promised-guests-file";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { beforeEach, expect, test, vi } from "vitest";
@@ -9,7 +10,6 @@ import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { PolicyService } from "../../src/converge/policy-service.ts";
 import { HostHypervisors } from "../../src/guests/host-hypervisors.ts";
 import { knownTypesPath } from "../../src/guests/known-types.ts";
-import { promisedGuestsPath, readPromisedGuests, writePromisedGuests } from "../../src/store/promised-guests-file.ts";
 import { hostContext } from "../core/host-context.ts";
 import { fleetPolicy } from "./fleet-policy.ts";
 

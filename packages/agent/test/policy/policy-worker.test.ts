@@ -1,12 +1,12 @@
 import { writeFileSync } from "node:fs";
 import { getPriority } from "node:os";
 import { join } from "node:path";
+import { loadPolicy } from "@berth/host-policy/policy-load";
+import { keepThread, takeThread } from "@berth/host-policy/policy-worker";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { expect, onTestFinished, test } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { editInWorker } from "../../src/jobs/policy-edits/edit-worker.ts";
-import { loadPolicy } from "../../src/policy/policy-load.ts";
-import { keepThread, takeThread } from "../../src/policy/policy-worker.ts";
 import { fleetPolicy } from "./fleet-policy.ts";
 
 const settings = { heapMib: 64, priority: getPriority() };

@@ -1,3 +1,7 @@
+import { fencedDisks } from "@berth/host-policy/fenced-disks";
+import { identityFindings } from "@berth/host-policy/identity-findings";
+import { storageFindings } from "@berth/host-policy/storage-findings";
+import { describeProtection } from "@berth/host-policy/write-protection";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { parseConfigFile } from "@berth/runtime/config/config-file";
 import { FenceCoverage } from "@berth/storage";
@@ -5,10 +9,6 @@ import { describe, expect, test } from "vitest";
 import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
 import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { storageOf } from "../../src/doctor/protection.ts";
-import { fencedDisks } from "../../src/policy/fenced-disks.ts";
-import { identityFindings } from "../../src/policy/identity-findings.ts";
-import { storageFindings } from "../../src/policy/storage-findings.ts";
-import { describeProtection } from "../../src/policy/write-protection.ts";
 
 const host = {
   ...fakeHost(["/ /nfs4 rw - nfs4 nas:/vm rw", "/ /nfs3 rw - nfs nas:/vm rw", "/ /gfs rw - gfs2 /dev/mapper/san rw"]),

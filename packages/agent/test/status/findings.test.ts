@@ -1,8 +1,8 @@
+import { fleetKeyWarning } from "@berth/fleet/membership/key-copies";
 import { driftTag } from "@berth/p2p/agent-notice";
 import { describe, expect, it } from "vitest";
 import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { buildSnapshot, type FleetLayout, guestAdvertEntry } from "../../../../test/support/snapshot-builder.ts";
-import { fleetKeyWarning } from "../../src/membership/key-copies.ts";
 import { explainGuest } from "../../src/status/views/explain-guest.ts";
 import { guestItems } from "../../src/status/views/fleet-guests.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";

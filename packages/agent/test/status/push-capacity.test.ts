@@ -1,5 +1,5 @@
+import { placementKey } from "@berth/host-policy/placement-key";
 import { expect, test } from "vitest";
-import { placementKey } from "../../src/policy/placement-key.ts";
 import { capacityWarnings } from "../../src/status/views/push-capacity.ts";
 
 const gib = 1024 ** 2;

@@ -6,11 +6,11 @@ import {
   type RecoveryKey,
   readRecoveryKey,
   storedRecoveryKey,
-} from "@berth/agent/backups/recovery-key";
-import { openFleetHome } from "@berth/agent/membership/fleet-home";
-import { recoveryKeyFile } from "@berth/agent/membership/fleet-key";
-import { firstKey } from "@berth/agent/policy/creation-tag";
-import { isSharedPath } from "@berth/agent/policy/shared-path";
+} from "@berth/agent/commands/backups/recovery-key";
+import { openFleetHome } from "@berth/fleet/membership/fleet-home";
+import { recoveryKeyFile } from "@berth/fleet/membership/fleet-key";
+import { firstKey } from "@berth/host-policy/creation-tag";
+import { isSharedPath } from "@berth/host-policy/shared-path";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { type BackupPlan, backupPlanKey, backupPlanSchema } from "@berth/runtime/config/backup-plan";
 import { fleetValues, readFleetSettings } from "@berth/runtime/config/fleet-settings";

@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import type { RecoveryKey } from "@berth/agent/backups/recovery-key";
+import type { RecoveryKey } from "@berth/agent/commands/backups/recovery-key";
 import type { Command } from "commander";
 import { CliError } from "../core/cli-error.ts";
 
@@ -23,7 +23,7 @@ export async function readSource({ from, keyFile }: SourceOptions): Promise<{ fr
 
 /** @throws CliError NOT_FOUND; AgentError FLEET_INVALID */
 export async function requireKey(file: string): Promise<RecoveryKey> {
-  const key = (await import("@berth/agent/backups/recovery-key")).readRecoveryKey(file);
+  const key = (await import("@berth/agent/commands/backups/recovery-key")).readRecoveryKey(file);
   if (key === undefined) throw new CliError("NOT_FOUND", `--key-file: ${file} does not exist`);
   return key;
 }

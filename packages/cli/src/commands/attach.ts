@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
-import type { CommandOf } from "@berth/agent/jobs/commands/command-table";
-import { literalField } from "@berth/agent/jobs/commands/guest-command";
-import { imageError } from "@berth/agent/jobs/commands/image-checks";
+import type { CommandOf } from "@berth/agent/commands/command-table";
+import { literalField } from "@berth/agent/commands/guest-command";
+import { imageError } from "@berth/agent/commands/shared/image-checks";
 import { inspectImage } from "@berth/storage";
 import type { Command } from "commander";
 import { parseGuest } from "../core/resource-name.ts";

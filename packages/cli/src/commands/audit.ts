@@ -1,4 +1,4 @@
-import type { AuditEntry } from "@berth/agent/membership/audit-trail";
+import type { AuditEntry } from "@berth/fleet/membership/audit-trail";
 import type { Command } from "commander";
 import { addOutputOptions, outputChoice } from "../core/options.ts";
 import { parsePeriod } from "../core/period.ts";
@@ -13,7 +13,7 @@ export function define(command: Command, session: Session): void {
     .option("--since <period>", "only entries within this period, such as 7d")
     .addHelpText("after", help)
     .action(async (options: Options) => {
-      const { readAudit } = await import("@berth/agent/membership/audit-trail");
+      const { readAudit } = await import("@berth/fleet/membership/audit-trail");
       const entries = readAudit(await stateDirOf(options, session));
       const { since } = options;
       const fromMs = since === undefined ? 0 : session.terminal.nowMs() - parsePeriod("--since", since) * 1_000;

@@ -68,9 +68,9 @@ const keyView: ListView<KeyRow> = {
 
 async function show(options: FleetOptions & OutputChoice, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
-  const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
-  const { fleetKeyHash, loadFleetKey } = await import("@berth/agent/membership/fleet-key");
-  const { networkKeyHash } = await import("@berth/agent/membership/network-key-file");
+  const { openFleetHome } = await import("@berth/fleet/membership/fleet-home");
+  const { fleetKeyHash, loadFleetKey } = await import("@berth/fleet/membership/fleet-key");
+  const { networkKeyHash } = await import("@berth/fleet/membership/network-key-file");
   const { loadHostKey } = await import("@berth/p2p/identity/host-key");
   const { fleet, self, members } = openFleetHome(stateDir);
   const network = networkKeyHash(stateDir);
@@ -97,7 +97,7 @@ async function show(options: FleetOptions & OutputChoice, session: Session): Pro
 async function rotate(options: RotateOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
   if (options.hostKey !== undefined) {
-    const { rekeyHost } = await import("@berth/agent/membership/join-fleet");
+    const { rekeyHost } = await import("@berth/fleet/membership/join-fleet");
     const { self } = await rekeyHost(stateDir, {
       token: await readToken(options.hostKey, session),
       release: version,
@@ -109,8 +109,8 @@ async function rotate(options: RotateOptions, session: Session): Promise<void> {
     const outcome = { act: "keys rotate", target: `host/${self}`, outcome: "done" } as const;
     return printOutcomes([outcome], options, session, self);
   }
-  const { rotateFleetKey } = await import("@berth/agent/membership/fleet-ledger");
-  const { fleetKeyHash } = await import("@berth/agent/membership/fleet-key");
+  const { rotateFleetKey } = await import("@berth/fleet/membership/fleet-ledger");
+  const { fleetKeyHash } = await import("@berth/fleet/membership/fleet-key");
   const { fleet, fleetKey } = await rotateFleetKey(stateDir, session.terminal.nowMs());
   const fingerprint = `sha256:${fleetKeyHash(fleetKey)}`;
   await recordDone("keys rotate", { reason: fingerprint }, options, session);
@@ -124,10 +124,10 @@ async function rotate(options: RotateOptions, session: Session): Promise<void> {
 
 /** A host that returns later rejects signatures of the old fleet key. */
 async function resignPolicy(stateDir: string, session: Session): Promise<void> {
-  const { newestDocument, newestForAll } = await import("@berth/agent/policy/rollout/policy-history");
+  const { newestDocument, newestForAll } = await import("@berth/host-policy/rollout/policy-history");
   const newest = newestDocument(stateDir);
   if (newest === undefined) return;
-  const { pushPolicy } = await import("@berth/agent/policy/rollout/policy-push");
+  const { pushPolicy } = await import("@berth/host-policy/rollout/policy-push");
   const { entry, bundle, digest, first, by } = newest;
   const pusher = { by, nowMs: session.terminal.nowMs() };
   // During a trial, the fleet-wide policy keeps its number, so that the trial host does not switch back to it.

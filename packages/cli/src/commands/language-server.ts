@@ -10,7 +10,7 @@ export function define(command: Command, session: Session): void {
     .action(async (options: ClassOptions) => {
       const [{ createConnection }, { EditedPolicies }, { serve }, { limitMessages }] = await Promise.all([
         import("vscode-languageserver/node"),
-        import("@berth/agent/policy/edited-policies"),
+        import("@berth/host-policy/edited-policies"),
         import("../editor/language-server.ts"),
         import("../editor/message-limit.ts"),
       ]);

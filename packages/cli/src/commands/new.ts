@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
+import { addressHolders, checkLinks, newGuestNotes } from "@berth/agent/commands/new/new-guest-checks";
+import { refuseKeptDisks } from "@berth/agent/commands/shared/remote-guest";
 import { newGuestPolicy } from "@berth/agent/converge/new-guest-policy";
 import type { NewGuest } from "@berth/agent/converge/new-guest-schema";
-import { addressHolders, checkLinks, newGuestNotes } from "@berth/agent/jobs/commands/new-guest-checks";
-import { refuseKeptDisks } from "@berth/agent/jobs/commands/remote-guest";
-import { withFollowedPolicy } from "@berth/agent/policy/rollout/followed-policy";
+import { withFollowedPolicy } from "@berth/host-policy/rollout/followed-policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import type { Command } from "commander";
@@ -43,7 +43,7 @@ async function print(guest: NewGuest, config: BerthConfig, options: NewOptions, 
   if (options.pool !== undefined)
     throw new CliError("USAGE", "--pool needs --push, because only a job creates a volume");
   const { refuseConflicts } = await import("@berth/agent/jobs/policy-edits/guest-conflicts");
-  const { loadPolicy } = await import("@berth/agent/policy/policy-load");
+  const { loadPolicy } = await import("@berth/host-policy/policy-load");
   if (wantsData(options)) throw new CliError("USAGE", "--output needs --push: without it, the output is policy");
   const followed = withFollowedPolicy(config);
   const load = existsSync(followed.policyPath) ? await loadPolicy({ files: [], config: followed }) : undefined;

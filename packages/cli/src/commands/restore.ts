@@ -1,4 +1,4 @@
-import type { CommandOf } from "@berth/agent/jobs/commands/command-table";
+import type { CommandOf } from "@berth/agent/commands/command-table";
 import type { Command } from "commander";
 import { forEachGuest } from "../backups/for-each-guest.ts";
 import { addSourceOptions, readSource, type SourceOptions } from "../backups/source-options.ts";

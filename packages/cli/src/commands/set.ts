@@ -1,4 +1,4 @@
-import { RemoteGuest } from "@berth/agent/jobs/commands/remote-guest";
+import { RemoteGuest } from "@berth/agent/commands/shared/remote-guest";
 import { splitListBefore } from "@berth/model/typed-list";
 import type { Command } from "commander";
 import { connect } from "../core/agent-session.ts";

@@ -1,6 +1,6 @@
+import { asRefusal, RemoteGuest } from "@berth/agent/commands/shared/remote-guest";
+import { snapshotName } from "@berth/agent/commands/snapshots/snapshot";
 import type { SnapshotItem } from "@berth/agent/guests/guest-calls";
-import { asRefusal, RemoteGuest } from "@berth/agent/jobs/commands/remote-guest";
-import { snapshotName } from "@berth/agent/jobs/commands/snapshot";
 import { guestWord } from "@berth/model";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";

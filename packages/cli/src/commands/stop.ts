@@ -1,5 +1,5 @@
-import { startCommand, stoppedText } from "@berth/agent/membership/stops";
 import type { GuestItem } from "@berth/agent/status/items/status-items";
+import { startCommand, stoppedText } from "@berth/fleet/membership/stops";
 import type { Command } from "commander";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";

@@ -1,4 +1,4 @@
-import type { TokenRecord, TokenState } from "@berth/agent/membership/token-store";
+import type { TokenRecord, TokenState } from "@berth/fleet/membership/token-store";
 import { formatDuration } from "@berth/model";
 import type { Command } from "commander";
 import { CliError } from "../core/cli-error.ts";
@@ -47,7 +47,7 @@ export function define(command: Command, session: Session): void {
 }
 
 async function create(options: CreateOptions, session: Session): Promise<void> {
-  const { invite } = await import("@berth/agent/membership/invite");
+  const { invite } = await import("@berth/fleet/membership/invite");
   const ttlMs = parsePeriod("--ttl", options.ttl) * 1_000;
   if (ttlMs === 0) throw new CliError("USAGE", `--ttl: a token that is valid for ${options.ttl} cannot be used`);
   const { role, for: forHost } = options;
@@ -94,7 +94,7 @@ const tokenView: ListView<TokenRow> = {
 };
 
 async function list(options: FleetOptions & OutputChoice, session: Session): Promise<void> {
-  const { readTokens, tokenState } = await import("@berth/agent/membership/token-store");
+  const { readTokens, tokenState } = await import("@berth/fleet/membership/token-store");
   const nowMs = session.terminal.nowMs();
   const tokens = readTokens(await stateDirOf(options, session));
   const rows = tokens.map((token) => ({ ...token, nowMs, state: tokenState(token, nowMs) }));
@@ -104,7 +104,7 @@ async function list(options: FleetOptions & OutputChoice, session: Session): Pro
 
 async function revoke(id: string | undefined, options: RevokeOptions, session: Session): Promise<void> {
   if ((id === undefined) !== (options.all === true)) throw new CliError("USAGE", "specify one token, or --all");
-  const { revokeTokens } = await import("@berth/agent/membership/token-store");
+  const { revokeTokens } = await import("@berth/fleet/membership/token-store");
   const nowMs = session.terminal.nowMs();
   const revoked = await revokeTokens(await stateDirOf(options, session), { ...(id !== undefined && { id }), nowMs });
   for (const token of revoked) await recordDone(`token revoke ${token}`, {}, options, session);

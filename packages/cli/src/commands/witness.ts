@@ -31,7 +31,7 @@ async function runWitness(token: string | undefined, options: JoinOptions, sessi
 
 /** @throws CliError REFUSED if this member runs guests */
 async function requireWitness(stateDir: string, session: Session): Promise<void> {
-  const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
+  const { openFleetHome } = await import("@berth/fleet/membership/fleet-home");
   const { self, fleet, hypervisor } = openFleetHome(stateDir);
   if (hypervisor) {
     throw new CliError("REFUSED", `${self} is a host of fleet ${fleet} that runs guests`, {

@@ -13,7 +13,7 @@ import type { Session } from "./session.ts";
  */
 export async function readHostConfig(options: HostOptions, session: Session): Promise<BerthConfig> {
   const { readConfig } = await import("@berth/runtime/config/config-reader");
-  const { withFollowedPolicy } = await import("@berth/agent/policy/rollout/followed-policy");
+  const { withFollowedPolicy } = await import("@berth/host-policy/rollout/followed-policy");
   return withFollowedPolicy(await readConfig(await configInit(options, session)));
 }
 

@@ -1,5 +1,5 @@
 import { fileURLToPath, pathToFileURL } from "node:url";
-import type { EditedPolicies } from "@berth/agent/policy/edited-policies";
+import type { EditedPolicies } from "@berth/host-policy/edited-policies";
 import type { Connection, InitializeResult, TextDocumentPositionParams } from "vscode-languageserver/node";
 import { CompletionItemKind, TextDocumentSyncKind } from "vscode-languageserver/node";
 import { version } from "../version.ts";

@@ -1,5 +1,5 @@
-import { type Effect, hasEffect } from "@berth/agent/jobs/commands/hardware-effects";
-import type { RemoteGuest } from "@berth/agent/jobs/commands/remote-guest";
+import { type Effect, hasEffect } from "@berth/agent/commands/hardware/hardware-effects";
+import type { RemoteGuest } from "@berth/agent/commands/shared/remote-guest";
 import { guestWord } from "@berth/model";
 import type { Session } from "../core/session.ts";
 import { type Progress, waitUntil } from "../waiting/wait.ts";

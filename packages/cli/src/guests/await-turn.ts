@@ -1,5 +1,5 @@
 /** A command that changes only the policy waits for its guest's other job, and is planned once that has ended. */
-import { type GuestCommand, waitsForOtherJobs } from "@berth/agent/jobs/commands/command-table";
+import { type GuestCommand, waitsForOtherJobs } from "@berth/agent/commands/command-table";
 import { isUnderWay, type JobItem, shortId } from "@berth/agent/status/items/job-items";
 import { AgentError, conditionOf } from "@berth/runtime/agent-error";
 import { connect } from "../core/agent-session.ts";

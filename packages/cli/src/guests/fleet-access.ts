@@ -1,5 +1,5 @@
 import type { AgentClient } from "@berth/agent/api/client";
-import type { FleetAccess } from "@berth/agent/operations/fleet-access";
+import type { FleetAccess } from "@berth/agent/commands/fleet-access";
 import { AgentError } from "@berth/runtime/agent-error";
 import { CliError } from "../core/cli-error.ts";
 

@@ -1,15 +1,15 @@
 import { randomUUID } from "node:crypto";
 import { resolve } from "node:path";
-import { type NewGuest, newGuestFields } from "@berth/agent/converge/new-guest-schema";
-import { pathField } from "@berth/agent/jobs/commands/guest-command";
-import { imageError } from "@berth/agent/jobs/commands/image-checks";
+import { pathField } from "@berth/agent/commands/guest-command";
 import {
   bridgeName,
   completeGuest,
   type NewGuestRequest,
   newGuestDefaults,
   newGuestRequest,
-} from "@berth/agent/jobs/commands/new-guest-request";
+} from "@berth/agent/commands/new/new-guest-request";
+import { imageError } from "@berth/agent/commands/shared/image-checks";
+import { type NewGuest, newGuestFields } from "@berth/agent/converge/new-guest-schema";
 import { type ImageRequest, inspectImage } from "@berth/storage";
 import { type Command, Option } from "commander";
 import { listed, repeated } from "../core/options.ts";

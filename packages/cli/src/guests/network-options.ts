@@ -1,4 +1,4 @@
-import { vlanId } from "@berth/agent/jobs/commands/new-guest-request";
+import { vlanId } from "@berth/agent/commands/new/new-guest-request";
 import type { StaticAddresses } from "@berth/model";
 import { addressProblem } from "@berth/policy";
 import { usage } from "./option-errors.ts";

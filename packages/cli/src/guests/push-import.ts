@@ -1,8 +1,8 @@
 /** `berth import --push`: appends existing guests to the fleet's newest policy. */
 
 import type { AgentClient } from "@berth/agent/api/client";
+import { asRefusal, keptRecordWarnings, RemoteGuest } from "@berth/agent/commands/shared/remote-guest";
 import { canBePromised, type Existing, importedPolicy } from "@berth/agent/converge/imported-policy";
-import { asRefusal, keptRecordWarnings, RemoteGuest } from "@berth/agent/jobs/commands/remote-guest";
 import { editNewest, type PolicyChange } from "@berth/agent/jobs/policy-edits/edit-newest";
 import { refusePromised } from "@berth/agent/jobs/policy-edits/guest-conflicts";
 import type { GuestItem } from "@berth/agent/status/items/status-items";

@@ -1,10 +1,10 @@
 /** The agent runs guest commands. The CLI shows the plan, has it confirmed, and follows the job. */
 
-import { type GuestCommand, rowOf } from "@berth/agent/jobs/commands/command-table";
-import { confirmationSchema, idIn } from "@berth/agent/jobs/commands/confirmation";
-import type { JobPlan } from "@berth/agent/jobs/commands/job-plan";
-import { RemoteGuest } from "@berth/agent/jobs/commands/remote-guest";
-import { policyTokenPath } from "@berth/agent/store/jobs-path";
+import { type GuestCommand, rowOf } from "@berth/agent/commands/command-table";
+import { confirmationSchema, idIn } from "@berth/agent/commands/confirmation";
+import type { JobPlan } from "@berth/agent/commands/job-plan";
+import { RemoteGuest } from "@berth/agent/commands/shared/remote-guest";
+import { policyTokenPath } from "@berth/fleet/store/jobs-path";
 import { conditionOf } from "@berth/runtime/agent-error";
 import { readOrUndefined } from "@berth/runtime/state/read-text";
 import { connect } from "../core/agent-session.ts";

@@ -1,8 +1,8 @@
 /** Each command returns only once the affected hosts acknowledge it, because only then may they be disconnected. */
 
 import type { AgentClient } from "@berth/agent/api/client";
-import { endCommand, subjectText, timeOfDay } from "@berth/agent/membership/holds";
 import type { HoldRequest, HoldTaken } from "@berth/agent/status/items/hold-items";
+import { endCommand, subjectText, timeOfDay } from "@berth/fleet/membership/holds";
 import { CliError } from "../core/cli-error.ts";
 import { abbreviateList, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
 import { prepare } from "../core/operation.ts";

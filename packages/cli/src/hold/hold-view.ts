@@ -1,5 +1,5 @@
-import { timeOfDay } from "@berth/agent/membership/holds";
 import type { HoldItem } from "@berth/agent/status/items/hold-items";
+import { timeOfDay } from "@berth/fleet/membership/holds";
 import { formatDuration } from "@berth/model";
 import type { ListView } from "../output/list-view.ts";
 

@@ -12,7 +12,7 @@ const timeoutSeconds = 10;
  * that was just removed. The list is already stored, so an agent that is stopped or late does not fail the command.
  */
 export async function awaitMemberList(options: FleetOptions, session: Session): Promise<void> {
-  const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
+  const { openFleetHome } = await import("@berth/fleet/membership/fleet-home");
   const { number } = openFleetHome(await stateDirOf(options, session)).members;
   const poll = async (): Promise<Progress> => {
     const { members, peers } = await (await connect(options, session)).rollout();

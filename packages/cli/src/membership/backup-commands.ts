@@ -43,10 +43,10 @@ export function defineBackupCommands(fleet: Command, session: Session): void {
 
 async function backUp(file: string, options: BackupOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
-  const { backUpHost } = await import("@berth/agent/membership/host-backup");
+  const { backUpHost } = await import("@berth/fleet/membership/host-backup");
   const path = isAbsolute(file) ? file : join(process.cwd(), file);
   const passphrase = await newPassphrase(options, session);
-  const { readFollowed } = await import("@berth/agent/policy/rollout/followed-policy");
+  const { readFollowed } = await import("@berth/host-policy/rollout/followed-policy");
   const { fleet, host, hasStops, skipped } = await backUpHost(stateDir, {
     file: path,
     nowMs: session.terminal.nowMs(),
@@ -73,7 +73,7 @@ async function backUp(file: string, options: BackupOptions, session: Session): P
 }
 
 async function restore(file: string, options: BackupOptions, session: Session): Promise<void> {
-  const { restoreHost } = await import("@berth/agent/membership/host-backup");
+  const { restoreHost } = await import("@berth/fleet/membership/host-backup");
   // A restore into another state directory, such as a trial, must not reconfigure this machine.
   const namedStateDir = options.stateDir ?? session.terminal.environment.BERTH_STATE_DIR;
   const isElsewhere = Boolean(namedStateDir) && namedStateDir !== "/var/lib/berth";
@@ -107,7 +107,10 @@ async function fromDirectory(directory: string, { keyFile, host }: BackupOptions
       remedy: "Name the key file of `berth backup setup`.",
     });
   }
-  const [key, { readHostBackup }] = [await requireKey(keyFile), await import("@berth/agent/backups/host-backups")];
+  const [key, { readHostBackup }] = [
+    await requireKey(keyFile),
+    await import("@berth/agent/commands/backups/host-backups"),
+  ];
   const warn = (problem: string) => session.note(`warning: ${problem}.`, "yellow");
   return { read: () => readHostBackup(resolve(directory), key, host ?? hostname().split(".")[0] ?? "", warn) };
 }
@@ -118,7 +121,7 @@ function namedConfig({ config }: BackupOptions, session: Session): string | unde
 
 /** Undefined unless the agent of this state directory responds. */
 async function stopsOfAgent(stateDir: string, options: BackupOptions, session: Session) {
-  const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
+  const { openFleetHome } = await import("@berth/fleet/membership/fleet-home");
   const { fleet, self } = openFleetHome(stateDir);
   const snapshot = await connect(options, session)
     .then((client) => client.snapshot())

@@ -109,8 +109,8 @@ async function addressesOf(options: EntryOptions): Promise<{
 async function initFleet(options: InitOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
   const ttlMs = parsePeriod("--ttl", options.ttl) * 1_000;
-  const { createFleet } = await import("@berth/agent/membership/fleet-home");
-  const { shortHostname } = await import("@berth/agent/membership/join-fleet");
+  const { createFleet } = await import("@berth/fleet/membership/fleet-home");
+  const { shortHostname } = await import("@berth/fleet/membership/join-fleet");
   const { profiles } = await import("@berth/claims");
   const profile = Object.values(profiles).find(({ name }) => name === options.profile);
   const { fleet, host = shortHostname(), witness, networkKey } = options;
@@ -128,7 +128,7 @@ async function initFleet(options: InitOptions, session: Session): Promise<void> 
   session.note(`Peers reach it at ${addressesText(home.members.members[0]?.addresses ?? [])}.`);
   const made: CreatedToken[] = [];
   if (options.tokens > 0) {
-    const { invite } = await import("@berth/agent/membership/invite");
+    const { invite } = await import("@berth/fleet/membership/invite");
     const nowMs = session.terminal.nowMs();
     while (made.length < options.tokens) made.push(await invite(stateDir, { ttlMs, nowMs }));
     for (const { record } of made)
@@ -149,7 +149,7 @@ async function initFleet(options: InitOptions, session: Session): Promise<void> 
 export async function enterFleet(typed: string | undefined, options: JoinOptions, session: Session) {
   const token = await readToken(typed, session);
   const stateDir = await stateDirOf(options, session);
-  const agent = await import("@berth/agent/membership/join-fleet");
+  const agent = await import("@berth/fleet/membership/join-fleet");
   const wanted = options.observer === true ? "observer" : options.member === true ? "member" : undefined;
   if (options.watchdog) setUpWatchdog(stateDir, session);
   let lastReason = "";

@@ -36,7 +36,7 @@ export function defineKeyCopies(key: Command, session: Session): void {
 
 async function exportKey(file: string, options: KeyOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
-  const { exportFleetKey } = await import("@berth/agent/membership/key-export");
+  const { exportFleetKey } = await import("@berth/fleet/membership/key-export");
   const path = isAbsolute(file) ? file : join(process.cwd(), file);
   const passphrase = await newPassphrase(options, session);
   const { fleet, self, fingerprint } = await exportFleetKey(stateDir, {
@@ -59,7 +59,7 @@ async function exportKey(file: string, options: KeyOptions, session: Session): P
 
 async function importKey(file: string, options: KeyOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
-  const { importFleetKey } = await import("@berth/agent/membership/key-export");
+  const { importFleetKey } = await import("@berth/fleet/membership/key-export");
   const passphrase = () => oldPassphrase(options, session);
   const { fleet, self, fingerprint } = await importFleetKey(stateDir, {
     file,

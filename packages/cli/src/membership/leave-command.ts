@@ -52,7 +52,7 @@ async function leave(options: LeaveOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
   if (options.prepare === true && fleetPresence(stateDir) === "absent")
     return noteAll(await handOver(stateDir, { role: "standalone", started: [] }, options, session), session);
-  const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
+  const { openFleetHome } = await import("@berth/fleet/membership/fleet-home");
   const { self, fleet, members, hypervisor: isHypervisor } = openFleetHome(stateDir);
   const isListed = members.members.some(({ hostId }) => hostId === self);
   const leaving = { stateDir, isHypervisor, self, fleet, isListed, isLast: isListed && members.members.length === 1 };
@@ -95,7 +95,7 @@ async function prepare(leaving: LeavingHost, options: LeaveOptions, session: Ses
       },
     );
   if (!isHypervisor) return;
-  const { readDiskView } = await import("@berth/agent/membership/leave-fleet");
+  const { readDiskView } = await import("@berth/fleet/membership/leave-fleet");
   const started = await readDiskView(stateDir).then(
     (view) => view.started,
     (error: unknown) => (isLocked(error) ? startedGuests(options, session) : Promise.reject(error)),
@@ -137,7 +137,7 @@ async function handOver(
 /** @throws AgentError STORE_LOCKED while the agent runs */
 async function leaveByFiles(leaving: LeavingHost, options: LeaveOptions, session: Session): Promise<Departure> {
   const { stateDir, self, fleet, isListed, isLast } = leaving;
-  const { leaveFleet, readDiskView } = await import("@berth/agent/membership/leave-fleet");
+  const { leaveFleet, readDiskView } = await import("@berth/fleet/membership/leave-fleet");
   const { owned, started } = await readDiskView(stateDir);
   if (options.force === true) {
     const guests =
@@ -214,7 +214,7 @@ async function leaveWithGuests(leaving: LeavingHost, options: LeaveOptions, sess
       : ({ done: false, left: "the agent is stopping" } as const);
   await waitUntil({ poll, timeoutSeconds: leaveSeconds, what: "leaving the fleet" }, session);
   // The agent holds this lock until it has moved the last file.
-  const { lockFleetFiles } = await import("@berth/agent/membership/fleet-files");
+  const { lockFleetFiles } = await import("@berth/fleet/membership/fleet-files");
   (await lockFleetFiles(stateDir)).release();
   const left = readdirSync(stateDir).filter((name) => name.startsWith(`left-${fleet}-`));
   return { directory: join(stateDir, left.sort().at(-1) ?? ""), notes };

@@ -1,6 +1,6 @@
 /** The checks take the current voters and guest owners from the running agent, or else from this host's store. */
 
-import type { DiskView } from "@berth/agent/membership/leave-fleet";
+import type { DiskView } from "@berth/fleet/membership/leave-fleet";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { operatorName, prepare, requesterName } from "../core/operation.ts";
@@ -22,7 +22,7 @@ export async function knownVoters(options: FleetOptions, session: Session): Prom
     return { config: claims.config, from: "agent", signs: (host) => troubles?.get(host)?.signs };
   } catch (error) {
     if (!hasCode(error, "AGENT_UNREACHABLE")) throw error;
-    const { readDiskView } = await import("@berth/agent/membership/leave-fleet");
+    const { readDiskView } = await import("@berth/fleet/membership/leave-fleet");
     return {
       config: (await readDiskView(await stateDirOf(options, session))).config,
       from: "store",
@@ -96,7 +96,7 @@ export async function recordDone(
   options: FleetOptions,
   session: Session,
 ): Promise<void> {
-  const { appendAudit } = await import("@berth/agent/membership/audit-trail");
+  const { appendAudit } = await import("@berth/fleet/membership/audit-trail");
   const at = new Date(session.terminal.nowMs()).toISOString();
   appendAudit(await stateDirOf(options, session), {
     at,

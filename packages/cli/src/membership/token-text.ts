@@ -1,4 +1,4 @@
-import type { TokenRecord } from "@berth/agent/membership/token-store";
+import type { TokenRecord } from "@berth/fleet/membership/token-store";
 import { formatDuration } from "@berth/model";
 import type { Session } from "../core/session.ts";
 import { type OutcomeOptions, wantsData } from "../output/outcomes.ts";

@@ -1,4 +1,4 @@
-import type { MemberChange } from "@berth/agent/membership/member-changes";
+import type { MemberChange } from "@berth/fleet/membership/member-changes";
 import { connect } from "../core/agent-session.ts";
 import { requesterName } from "../core/operation.ts";
 import type { Session } from "../core/session.ts";
@@ -21,8 +21,8 @@ export async function checkVoterChange(
     const client = await connect(options, session);
     const { claims, self, peers, members } = await client.snapshot();
     if (claims.standbysWithGuests === undefined || edit.kind === "refused") return nothing;
-    const { chooseVoters } = await import("@berth/agent/membership/voter-choice");
-    const { refuseUnderStandby } = await import("@berth/agent/membership/standby-refusal");
+    const { chooseVoters } = await import("@berth/fleet/membership/voter-choice");
+    const { refuseUnderStandby } = await import("@berth/fleet/membership/standby-refusal");
     const up = new Set([self, ...peers.flatMap(({ member, state }) => (state === "up" ? member.hostId : []))]);
     const voters = chooseVoters({ members: edit.kind === "changed" ? edit.body : members, config: claims.config, up });
     if (voters === undefined) return nothing;

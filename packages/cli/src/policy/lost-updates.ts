@@ -1,11 +1,11 @@
 import { existsSync } from "node:fs";
-import { loadPolicy } from "@berth/agent/policy/policy-load";
-import { commandEditsOf, replaces } from "@berth/agent/policy/rollout/command-edits";
-import type { PolicyContent } from "@berth/agent/policy/rollout/policy-bundle";
-import { changedFiles, fileTexts } from "@berth/agent/policy/rollout/policy-bundle";
-import { intactDocument, storedNumbers } from "@berth/agent/policy/rollout/policy-history";
-import { type PromiseChange, promiseChanges } from "@berth/agent/policy/rollout/promise-changes";
-import { withUnpacked } from "@berth/agent/policy/rollout/unpacked-check";
+import { loadPolicy } from "@berth/host-policy/policy-load";
+import { commandEditsOf, replaces } from "@berth/host-policy/rollout/command-edits";
+import type { PolicyContent } from "@berth/host-policy/rollout/policy-bundle";
+import { changedFiles, fileTexts } from "@berth/host-policy/rollout/policy-bundle";
+import { intactDocument, storedNumbers } from "@berth/host-policy/rollout/policy-history";
+import { type PromiseChange, promiseChanges } from "@berth/host-policy/rollout/promise-changes";
+import { withUnpacked } from "@berth/host-policy/rollout/unpacked-check";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { abbreviateList } from "../core/confirm.ts";

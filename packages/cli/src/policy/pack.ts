@@ -21,10 +21,10 @@ export async function loadAndPack(path: string | undefined, options: FleetOption
     });
   }
   const [{ loadPolicy }, { PolicyMemo }, { filesBelow, packPolicy }, { requireSameUnpacked }] = await Promise.all([
-    import("@berth/agent/policy/policy-load"),
-    import("@berth/agent/policy/policy-memo"),
-    import("@berth/agent/policy/rollout/policy-bundle"),
-    import("@berth/agent/policy/rollout/unpacked-check"),
+    import("@berth/host-policy/policy-load"),
+    import("@berth/host-policy/policy-memo"),
+    import("@berth/host-policy/rollout/policy-bundle"),
+    import("@berth/host-policy/rollout/unpacked-check"),
   ]);
   const memo = new PolicyMemo();
   const load = await loadPolicy({ files: [entry], config: { ...config, policyPath: entry } }, memo);

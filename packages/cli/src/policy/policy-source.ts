@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import type { PolicyLoad } from "@berth/agent/policy/policy-load-types";
+import type { PolicyLoad } from "@berth/host-policy/policy-load-types";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { CliError } from "../core/cli-error.ts";
 import { readHostConfig } from "../core/host-config.ts";
@@ -22,7 +22,7 @@ export async function readPolicy(
   options: ClassOptions,
   session: Session,
 ): Promise<PolicyLoad> {
-  const { loadPolicy } = await import("@berth/agent/policy/policy-load");
+  const { loadPolicy } = await import("@berth/host-policy/policy-load");
   const config = await readHostConfig(options, session);
   const load = await loadPolicy({ files: policyFiles(named, config), config, classes: options.define ?? [] });
   await refuseErrors(load.diagnostics, load.sources, session);

@@ -1,4 +1,4 @@
-import type { PolicyLoad } from "@berth/agent/policy/policy-load-types";
+import type { PolicyLoad } from "@berth/host-policy/policy-load-types";
 import type { Diagnostic, EnvironmentPromise } from "@berth/model";
 import { fleetPresence } from "../core/fleet-presence.ts";
 import type { readDaemonConfig } from "../core/host-config.ts";
@@ -18,9 +18,9 @@ async function checkDefinitions(
   const hasDevices = ({ resources: { spec, diskMb, baseline }, ...promise }: EnvironmentPromise) =>
     (spec ?? diskMb ?? baseline) !== undefined || "devices" in promise;
   if (!promises.some(hasDevices)) return [];
-  const { diskHostFor } = await import("@berth/agent/policy/disk-host");
-  const { identityFindings } = await import("@berth/agent/policy/identity-findings");
-  const { storageFindings } = await import("@berth/agent/policy/storage-findings");
+  const { diskHostFor } = await import("@berth/host-policy/disk-host");
+  const { identityFindings } = await import("@berth/host-policy/identity-findings");
+  const { storageFindings } = await import("@berth/host-policy/storage-findings");
   const isMember = fleetPresence(config.stateDir) !== "absent";
   const disks = await diskHostFor(promises, config);
   return [...identityFindings(promises, disks, sources), ...storageFindings(promises, agent, isMember, disks, sources)];
@@ -32,8 +32,8 @@ async function checkFleetRules(
 ): Promise<readonly Diagnostic[]> {
   if (fleetPresence(config.stateDir) === "absent") return [];
   const [{ fleetFindings }, { guestRule }] = await Promise.all([
-    import("@berth/agent/membership/fleet-findings"),
-    import("@berth/agent/policy/promised-guests"),
+    import("@berth/fleet/membership/fleet-findings"),
+    import("@berth/host-policy/promised-guests"),
   ]);
   const rules = promises.flatMap((promise) => (promise.kind === "guest" ? guestRule(promise, agent).findings : []));
   return [...rules, ...fleetFindings(promises, config)];

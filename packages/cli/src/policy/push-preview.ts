@@ -1,8 +1,8 @@
-import type { PolicyContent } from "@berth/agent/policy/rollout/policy-bundle";
-import { ownFiles } from "@berth/agent/policy/rollout/policy-bundle";
-import { newestDocument, newestForAll } from "@berth/agent/policy/rollout/policy-history";
 import type { WantedGuest } from "@berth/agent/status/views/push-capacity";
 import type { PushEffect } from "@berth/agent/status/views/push-effects";
+import type { PolicyContent } from "@berth/host-policy/rollout/policy-bundle";
+import { ownFiles } from "@berth/host-policy/rollout/policy-bundle";
+import { newestDocument, newestForAll } from "@berth/host-policy/rollout/policy-history";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { connect } from "../core/agent-session.ts";
 import { type ConfirmOptions, confirmOrProceed } from "../core/confirm.ts";
@@ -80,7 +80,7 @@ async function briefPreview(candidate: Candidate, options: PreviewOptions, sessi
 async function preview(candidate: Candidate, options: PreviewOptions, session: Session) {
   const [{ promiseChanges }, { evaluateForFleet }, { pushEffects }, { capacityWarnings }, { config }, client] =
     await Promise.all([
-      import("@berth/agent/policy/rollout/promise-changes"),
+      import("@berth/host-policy/rollout/promise-changes"),
       import("@berth/agent/status/views/fleet-evaluation"),
       import("@berth/agent/status/views/push-effects"),
       import("@berth/agent/status/views/push-capacity"),

@@ -1,8 +1,8 @@
 import { dirname } from "node:path";
-import { withCommandEdits } from "@berth/agent/policy/rollout/command-edits";
-import { newestDocument } from "@berth/agent/policy/rollout/policy-history";
-import { earlierPolicy, withdrawalOf } from "@berth/agent/policy/rollout/policy-push";
-import { requireTrialHost } from "@berth/agent/policy/rollout/sign-request";
+import { withCommandEdits } from "@berth/host-policy/rollout/command-edits";
+import { newestDocument } from "@berth/host-policy/rollout/policy-history";
+import { earlierPolicy, withdrawalOf } from "@berth/host-policy/rollout/policy-push";
+import { requireTrialHost } from "@berth/host-policy/rollout/sign-request";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { CliError } from "../core/cli-error.ts";
@@ -116,6 +116,6 @@ async function unchanged(document: PolicyDocument, invocation: Invocation, sessi
 
 async function requireHost(host: string | undefined, stateDir: string): Promise<void> {
   if (host === undefined) return;
-  const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
+  const { openFleetHome } = await import("@berth/fleet/membership/fleet-home");
   requireTrialHost(host, openFleetHome(stateDir).members);
 }

@@ -1,4 +1,4 @@
-import type { HostRollout } from "@berth/agent/policy/rollout/rollout-states";
+import type { HostRollout } from "@berth/host-policy/rollout/rollout-states";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { connect } from "../core/agent-session.ts";
 import { exitCodes } from "../core/exit-code.ts";
@@ -53,7 +53,7 @@ export async function statesOf(
   session: Session,
   limit: { readonly deadlineMs?: number } = {},
 ): Promise<{ readonly rows: readonly HostRollout[]; readonly newest: Newest | undefined; readonly self: string }> {
-  const { rolloutStates } = await import("@berth/agent/policy/rollout/rollout-states");
+  const { rolloutStates } = await import("@berth/host-policy/rollout/rollout-states");
   const { self, members, peers, rollout } = await (await connect(options, session, limit)).rollout();
   return { rows: rolloutStates({ self, members: members.members, peers, rollout }), newest: rollout.newest, self };
 }

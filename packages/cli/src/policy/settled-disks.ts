@@ -1,5 +1,5 @@
 /** No policy returns a guest to a disk that a restore or a move has left, so a preview must not announce that. */
-import type { PromiseChange } from "@berth/agent/policy/rollout/promise-changes";
+import type { PromiseChange } from "@berth/host-policy/rollout/promise-changes";
 import { type AgentOptions, connect } from "../core/agent-session.ts";
 import type { Session } from "../core/session.ts";
 

@@ -1,8 +1,8 @@
 import { requireDeliverable, whyOutdated } from "@berth/agent/jobs/policy-edits/push-checks";
-import { newestDocument, readDocument } from "@berth/agent/policy/rollout/policy-history";
-import { requirePusher } from "@berth/agent/policy/rollout/policy-push";
-import { type SignRequest, signRequested } from "@berth/agent/policy/rollout/sign-request";
-import { policyTokenPath } from "@berth/agent/store/jobs-path";
+import { policyTokenPath } from "@berth/fleet/store/jobs-path";
+import { newestDocument, readDocument } from "@berth/host-policy/rollout/policy-history";
+import { requirePusher } from "@berth/host-policy/rollout/policy-push";
+import { type SignRequest, signRequested } from "@berth/host-policy/rollout/sign-request";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import { readOrUndefined } from "@berth/runtime/state/read-text";

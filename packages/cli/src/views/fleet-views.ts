@@ -1,6 +1,5 @@
 /** Table layouts for the agent's fleet lists. JSON output passes the items through unchanged. */
 
-import { stoppedText } from "@berth/agent/membership/stops";
 import type {
   ClaimItem,
   GuestItem,
@@ -10,6 +9,7 @@ import type {
   PromiseItem,
 } from "@berth/agent/status/items/status-items";
 import { failoverText } from "@berth/agent/status/views/failover-text";
+import { stoppedText } from "@berth/fleet/membership/stops";
 import { formatBytes, formatDuration } from "@berth/model";
 import type { ListView } from "../output/list-view.ts";
 import type { Column } from "../output/table.ts";

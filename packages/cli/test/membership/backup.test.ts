@@ -1,9 +1,9 @@
 /** A host that lost its disk regains its identity from a backup, but none of its outdated protocol state. */
 import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { openFleetHome } from "@berth/agent/membership/fleet-home";
-import { loadFleetKey } from "@berth/agent/membership/fleet-key";
-import { openRecordStore } from "@berth/agent/store/open-record-store";
+import { openFleetHome } from "@berth/fleet/membership/fleet-home";
+import { loadFleetKey } from "@berth/fleet/membership/fleet-key";
+import { openRecordStore } from "@berth/fleet/store/open-record-store";
 import { loadHostKey } from "@berth/p2p/identity/host-key";
 import { describe, expect, it } from "vitest";
 import type { FakeAgent } from "../support/fake-agent.ts";

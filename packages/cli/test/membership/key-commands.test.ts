@@ -1,8 +1,8 @@
 /** `berth fleet key`: the fleet survives the loss of its first host's disk. */
 import { chmodSync, copyFileSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { openFleetHome } from "@berth/agent/membership/fleet-home";
-import { fleetKeyWarning, readKeyCopies } from "@berth/agent/membership/key-copies";
+import { openFleetHome } from "@berth/fleet/membership/fleet-home";
+import { fleetKeyWarning, readKeyCopies } from "@berth/fleet/membership/key-copies";
 import { describe, expect, it } from "vitest";
 import type { FakeAgent } from "../support/fake-agent.ts";
 import { useFleetFiles } from "../support/fleet-files.ts";

@@ -1,8 +1,8 @@
 /** Tests `berth fleet`, `token` and `keys` on real fleet files, with a fake agent that serves a fixed snapshot. */
 import { chmodSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { openFleetHome } from "@berth/agent/membership/fleet-home";
-import { openRecordStore } from "@berth/agent/store/open-record-store";
+import { openFleetHome } from "@berth/fleet/membership/fleet-home";
+import { openRecordStore } from "@berth/fleet/store/open-record-store";
 import { describe, expect, it } from "vitest";
 import type { FakeAgent } from "../support/fake-agent.ts";
 import { useFleetFiles } from "../support/fleet-files.ts";

@@ -1,9 +1,9 @@
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
-import { readAudit } from "@berth/agent/membership/audit-trail";
-import { openFleetHome, saveMembers } from "@berth/agent/membership/fleet-home";
-import { KeyCopyWatch } from "@berth/agent/membership/key-copies";
-import { checkSecret, createToken, readTokens } from "@berth/agent/membership/token-store";
+import { readAudit } from "@berth/fleet/membership/audit-trail";
+import { openFleetHome, saveMembers } from "@berth/fleet/membership/fleet-home";
+import { KeyCopyWatch } from "@berth/fleet/membership/key-copies";
+import { checkSecret, createToken, readTokens } from "@berth/fleet/membership/token-store";
 import { expect, it } from "vitest";
 import type { FakeAgent } from "../support/fake-agent.ts";
 import { useFleetFiles } from "../support/fleet-files.ts";

@@ -1,5 +1,5 @@
 import { requireDeliverable } from "@berth/agent/jobs/policy-edits/push-checks";
-import type { PolicyContent } from "@berth/agent/policy/rollout/policy-bundle";
+import type { PolicyContent } from "@berth/host-policy/rollout/policy-bundle";
 import { smallBundleCharsMax } from "@berth/p2p/schemas/policy-schema";
 import { expect, test } from "vitest";
 

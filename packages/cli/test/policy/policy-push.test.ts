@@ -1,8 +1,8 @@
 import { copyFileSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { makeFleet } from "@berth/agent/membership/make-fleet";
-import { newestDocument, newestForAll, storedNumbers } from "@berth/agent/policy/rollout/policy-history";
 import type { PlacementSnapshot } from "@berth/claims";
+import { makeFleet } from "@berth/fleet/membership/make-fleet";
+import { newestDocument, newestForAll, storedNumbers } from "@berth/host-policy/rollout/policy-history";
 import { beforeEach, describe, expect, it } from "vitest";
 import { type FakeAgent, startFakeFleet } from "../support/fake-agent.ts";
 import { fleetSnapshot } from "../support/fleet-fixture.ts";

@@ -1,6 +1,6 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
-import { makeFleet } from "@berth/agent/membership/make-fleet";
+import { makeFleet } from "@berth/fleet/membership/make-fleet";
 import { beforeAll, beforeEach } from "vitest";
 import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { type FakeFleet, startFakeFleet } from "./fake-agent.ts";

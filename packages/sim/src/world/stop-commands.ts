@@ -1,5 +1,5 @@
-import { type KnownStop, lastStopOrder, stopOutcome } from "@berth/agent/membership/stops";
 import { stopCommandMs } from "@berth/claims";
+import { type KnownStop, lastStopOrder, stopOutcome } from "@berth/fleet/membership/stops";
 import type { AgentProcess } from "../host/agent-process.ts";
 import type { Machine } from "../host/machine.ts";
 import type { StopRequest } from "../oracle/stops.ts";

@@ -5,10 +5,10 @@
  */
 
 import { ownedGuestsPath, readOwnedGuests } from "@berth/dead-man/owned-guests";
+import { isPromisedUuid, readPromisedGuests } from "@berth/fleet/store/promised-guests-file";
 import { doctorDomains, hookProof } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
-import { isPromisedUuid, readPromisedGuests } from "../../store/promised-guests-file.ts";
 import { agentClient } from "../client.ts";
 import type { HookVerdict } from "../running-agent.ts";
 

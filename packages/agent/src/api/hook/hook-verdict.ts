@@ -5,9 +5,9 @@
  */
 
 import type { GuestId, GuestView, HostId } from "@berth/claims";
+import { startCommand } from "@berth/fleet/membership/stops";
 import type { GuestPromise } from "@berth/model";
 import { guestWord } from "@berth/model";
-import { startCommand } from "../../membership/stops.ts";
 import type { HookVerdict } from "../running-agent.ts";
 
 export interface HookInput {

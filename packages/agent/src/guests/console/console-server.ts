@@ -1,9 +1,9 @@
 import type { Duplex } from "node:stream";
 import type { GuestId, HostId } from "@berth/claims";
 import { consoleInUse, type ConsoleRequest as DeviceRequest, notRunning } from "@berth/drivers/guest-console";
+import type { AuditEntry } from "@berth/fleet/membership/audit-trail";
 import { randomId } from "@berth/p2p/requests";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
-import type { AuditEntry } from "../../membership/audit-trail.ts";
 import { type ConsoleEnd, type ConsoleReply, type ConsoleRequest, consoleLimits } from "./console-calls.ts";
 import { ConsoleSession } from "./console-session.ts";
 

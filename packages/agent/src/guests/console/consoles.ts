@@ -1,12 +1,12 @@
 /** Console calls travel as notices, which have lower priority than votes. Heartbeats use a separate stream. */
 import type { GuestId, HostId } from "@berth/claims";
 import { openGuestConsole } from "@berth/drivers/driver-table";
+import { type AuditEntry, appendAuditAsync } from "@berth/fleet/membership/audit-trail";
 import type { RequestOutcome } from "@berth/p2p/requests";
 import { AgentError, type AgentErrorCode, reasonOf } from "@berth/runtime/agent-error";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import { Rpc } from "../../core/rpc.ts";
 import type { NoticeHandlers, NoticeOf, Service } from "../../core/service.ts";
-import { type AuditEntry, appendAuditAsync } from "../../membership/audit-trail.ts";
 import type { HostHypervisors } from "../host-hypervisors.ts";
 import {
   type Attachment,

@@ -1,12 +1,12 @@
 /** Pushes the edits of jobs from this host, each at most once. The caller has checked that the job may do so. */
 import { setTimeout as delay } from "node:timers/promises";
+import { commandEditsOf } from "@berth/host-policy/rollout/command-edits";
+import { intactDocument, newestDocument, storedNumbers } from "@berth/host-policy/rollout/policy-history";
+import { requirePusher } from "@berth/host-policy/rollout/policy-push";
+import { signRequested } from "@berth/host-policy/rollout/sign-request";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
-import type { FleetAccess } from "../../operations/fleet-access.ts";
-import { commandEditsOf } from "../../policy/rollout/command-edits.ts";
-import { intactDocument, newestDocument, storedNumbers } from "../../policy/rollout/policy-history.ts";
-import { requirePusher } from "../../policy/rollout/policy-push.ts";
-import { signRequested } from "../../policy/rollout/sign-request.ts";
+import type { FleetAccess } from "../../commands/fleet-access.ts";
 import type { PushedPolicy } from "../../status/items/job-items.ts";
 import { editInWorker } from "../policy-edits/edit-worker.ts";
 import type { GuestEdit } from "../policy-edits/guest-edit.ts";

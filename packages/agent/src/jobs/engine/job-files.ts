@@ -1,11 +1,11 @@
 import { existsSync, readdirSync } from "node:fs";
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
+import { jobsPath } from "@berth/fleet/store/jobs-path";
 import type { JobEntry } from "@berth/records/jobs/job-replica";
 import type { VoterRecord } from "@berth/records/jobs/job-voter";
 import { writeFileAtomicallyAsync } from "@berth/runtime/state/atomic-file";
 import { readJsonFile } from "../../core/json-file.ts";
-import { jobsPath } from "../../store/jobs-path.ts";
 import { entrySchema, type GuestJob, voterRecordSchema } from "./job-schema.ts";
 
 export function jobPath(stateDir: string, id: string): string {

@@ -1,16 +1,9 @@
 /** The single path for guest commands: authorize, validate, audit, and hand the job to the host that has the guest. */
 
 import type { HostId } from "@berth/claims";
+import { appendAuditAsync } from "@berth/fleet/membership/audit-trail";
 import { isCommitted, isFinished } from "@berth/records/jobs/job";
 import { AgentError } from "@berth/runtime/agent-error";
-import { promiseOf } from "../../core/tasks.ts";
-import { appendAuditAsync } from "../../membership/audit-trail.ts";
-import { checkJob, requireJobQuorum } from "../../operations/check-request.ts";
-import type { FleetAccess } from "../../operations/fleet-access.ts";
-import { refuseDuringJob } from "../../operations/guest-checks.ts";
-import { notFound, refusal } from "../../operations/host-checks.ts";
-import { anonymous, type Operations } from "../../operations/operations.ts";
-import { type JobItem, shortId } from "../../status/items/job-items.ts";
 import {
   commandText,
   type GuestCommand,
@@ -18,14 +11,21 @@ import {
   mayOnlyPush,
   rowOf,
   waitsForOtherJobs,
-} from "../commands/command-table.ts";
-import { idIn } from "../commands/confirmation.ts";
-import type { JobPlan } from "../commands/job-plan.ts";
-import { type JobApi, type JobRequest, planJob } from "../commands/plan-job.ts";
+} from "../../commands/command-table.ts";
+import { idIn } from "../../commands/confirmation.ts";
+import type { FleetAccess } from "../../commands/fleet-access.ts";
+import { authorizeTasks } from "../../commands/guest-tasks.ts";
+import type { JobPlan } from "../../commands/job-plan.ts";
+import { type JobApi, type JobRequest, planJob } from "../../commands/plan-job.ts";
+import { taskText } from "../../commands/plan-task.ts";
+import type { TaskDependencies } from "../../commands/shared/task-context.ts";
+import { promiseOf } from "../../core/tasks.ts";
+import { checkJob, requireJobQuorum } from "../../operations/check-request.ts";
+import { refuseDuringJob } from "../../operations/guest-checks.ts";
+import { notFound, refusal } from "../../operations/host-checks.ts";
+import { anonymous, type Operations } from "../../operations/operations.ts";
+import { type JobItem, shortId } from "../../status/items/job-items.ts";
 import { requireDeliverable, whyOutdated } from "../policy-edits/push-checks.ts";
-import { authorizeTasks } from "../tasks/guest-tasks.ts";
-import { taskText } from "../tasks/plan-task.ts";
-import type { TaskDependencies } from "../tasks/task-context.ts";
 import type { JobEngine } from "./job-engine.ts";
 import type { JobList } from "./job-list.ts";
 import type { JobRpc } from "./job-rpc.ts";

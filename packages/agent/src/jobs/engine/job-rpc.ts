@@ -5,7 +5,7 @@ import type { PeerNetwork } from "@berth/p2p/peer-network";
 import { AgentError } from "@berth/runtime/agent-error";
 import { withToolSupervisor } from "@berth/storage";
 import * as z from "zod";
-import { backupCalls } from "../../backups/backup-calls.ts";
+import { backupCalls } from "../../commands/backups/backup-calls.ts";
 import { Rpc } from "../../core/rpc.ts";
 import { poolCalls, poolTimeoutsMs } from "../../pools/pool-calls.ts";
 import {

@@ -5,17 +5,17 @@
  */
 import { hash, randomBytes, timingSafeEqual } from "node:crypto";
 import type { HostId } from "@berth/claims";
+import { isSignedBy, signText } from "@berth/fleet/membership/fleet-key";
+import { fleetKeyOf } from "@berth/fleet/membership/fleet-ledger";
+import { policyTokenPath } from "@berth/fleet/store/jobs-path";
 import { canonicalJson } from "@berth/p2p/canonical-json";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { writeFileAtomicallyAsync } from "@berth/runtime/state/atomic-file";
+import type { FleetAccess } from "../../commands/fleet-access.ts";
+import type { Right } from "../../commands/guest-command.ts";
 import type { HostContext, Membership } from "../../core/host-context.ts";
-import { isSignedBy, signText } from "../../membership/fleet-key.ts";
-import { fleetKeyOf } from "../../membership/fleet-ledger.ts";
-import type { FleetAccess } from "../../operations/fleet-access.ts";
 import type { PushedPolicy } from "../../status/items/job-items.ts";
 import { reachabilityByHost } from "../../status/views/reachability.ts";
-import { policyTokenPath } from "../../store/jobs-path.ts";
-import type { Right } from "../commands/guest-command.ts";
 import { EditPusher } from "./edit-pusher.ts";
 import type { JobRpc } from "./job-rpc.ts";
 import { asPassing, type GuestJob, jobSchema } from "./job-schema.ts";

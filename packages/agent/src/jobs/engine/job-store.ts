@@ -1,6 +1,7 @@
 /** Keeps this host's copies of the fleet's jobs on disk, and in step with those of its peers. */
 import { rm } from "node:fs/promises";
 import { type HostId, jobRules } from "@berth/claims";
+import type { RecordStore } from "@berth/fleet/store/record-store";
 import { isFinished } from "@berth/records/jobs/job";
 import { fetchUnfinished } from "@berth/records/jobs/job-copies";
 import { JobJournal } from "@berth/records/jobs/job-journal";
@@ -13,7 +14,6 @@ import { writeFileAtomicallyAsync } from "@berth/runtime/state/atomic-file";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import type { Service } from "../../core/service.ts";
 import { promiseOf, realTimers, taskOf } from "../../core/tasks.ts";
-import type { RecordStore } from "../../store/record-store.ts";
 import { finishedStep, neededJobs } from "./created-files.ts";
 import { jobPath, openJobFiles } from "./job-files.ts";
 import { jobPeers } from "./job-peers.ts";

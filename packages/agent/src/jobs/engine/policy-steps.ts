@@ -1,12 +1,12 @@
 /** The steps that change a guest's promise, and the wait between the two changes of a deletion. */
 import type { HostId } from "@berth/claims";
+import { rolloutStates } from "@berth/host-policy/rollout/rollout-states";
 import { guestWord } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
-import type { FleetAccess } from "../../operations/fleet-access.ts";
+import type { FleetAccess } from "../../commands/fleet-access.ts";
+import { definingHosts, guestHosts } from "../../commands/shared/remote-guest.ts";
 import { refusal } from "../../operations/host-checks.ts";
-import { rolloutStates } from "../../policy/rollout/rollout-states.ts";
 import type { PushedPolicy } from "../../status/items/job-items.ts";
-import { definingHosts, guestHosts } from "../commands/remote-guest.ts";
 import { asPassing, type GuestJob } from "./job-schema.ts";
 import type { JobTurn, StepHandler } from "./job-turn.ts";
 

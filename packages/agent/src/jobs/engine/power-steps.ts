@@ -1,6 +1,6 @@
 /** Keeps a guest off during a revert. The job uses an ordinary stop order, which hosts of earlier releases obey too. */
-import { stoppedOf, stoppedText } from "../../membership/stops.ts";
-import type { FleetAccess } from "../../operations/fleet-access.ts";
+import { stoppedOf, stoppedText } from "@berth/fleet/membership/stops";
+import type { FleetAccess } from "../../commands/fleet-access.ts";
 import { refusal } from "../../operations/host-checks.ts";
 import { jobOperatorPrefix, shortId } from "../../status/items/job-items.ts";
 import { asPassing } from "./job-schema.ts";

@@ -3,21 +3,21 @@
 import { guestOf } from "@berth/records/jobs/job";
 import { StepDelayed } from "@berth/records/jobs/job-turn";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
-import { encodeWarning } from "../../core/legacy-text.ts";
-import type { GuestTask } from "../../guests/guest-calls.ts";
-import { refusal } from "../../operations/host-checks.ts";
-import { diskRecoveries } from "../tasks/disk-recoveries.ts";
-import { taskText, withPlannedTask } from "../tasks/plan-task.ts";
-import { snapshotRecoveries } from "../tasks/snapshot-recoveries.ts";
+import { taskText, withPlannedTask } from "../../commands/plan-task.ts";
+import { diskRecoveries } from "../../commands/shared/disk-recoveries.ts";
 import type {
   InterruptedTask,
   PlannedTask,
   TaskDependencies,
   TaskRecoveries,
   TaskRecovery,
-} from "../tasks/task-context.ts";
-import { hasVolumes } from "../tasks/volume-guest.ts";
-import { volumeRecoveries } from "../tasks/volume-recoveries.ts";
+} from "../../commands/shared/task-context.ts";
+import { snapshotRecoveries } from "../../commands/snapshots/snapshot-recoveries.ts";
+import { hasVolumes } from "../../commands/volumes/volume-guest.ts";
+import { volumeRecoveries } from "../../commands/volumes/volume-recoveries.ts";
+import { encodeWarning } from "../../core/legacy-text.ts";
+import type { GuestTask } from "../../guests/guest-calls.ts";
+import { refusal } from "../../operations/host-checks.ts";
 import type { JobTurn, StepHandler } from "./job-turn.ts";
 import { progressEstimator } from "./progress-estimate.ts";
 

@@ -2,20 +2,26 @@
 
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
+import { largeBytesMax } from "@berth/host-policy/large-files";
+import { loadPolicy } from "@berth/host-policy/policy-load";
+import type { PolicyLoad } from "@berth/host-policy/policy-load-types";
+import { PolicyMemo } from "@berth/host-policy/policy-memo";
+import { commandEditsOf, withCommandEdits } from "@berth/host-policy/rollout/command-edits";
+import {
+  filesBelow,
+  fileTexts,
+  ownFiles,
+  type PolicyContent,
+  packPolicy,
+} from "@berth/host-policy/rollout/policy-bundle";
+import { newestDocument } from "@berth/host-policy/rollout/policy-history";
+import { promiseChanges } from "@berth/host-policy/rollout/promise-changes";
+import { requireSameUnpacked, withUnpacked } from "@berth/host-policy/rollout/unpacked-check";
+import { EvaluationTooSlow } from "@berth/host-policy/worker-evaluation";
 import { type Diagnostic, type EnvironmentPromise, formatCount } from "@berth/model";
 import { renderDiagnostic } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
-import { largeBytesMax } from "../../policy/large-files.ts";
-import { loadPolicy } from "../../policy/policy-load.ts";
-import type { PolicyLoad } from "../../policy/policy-load-types.ts";
-import { PolicyMemo } from "../../policy/policy-memo.ts";
-import { commandEditsOf, withCommandEdits } from "../../policy/rollout/command-edits.ts";
-import { filesBelow, fileTexts, ownFiles, type PolicyContent, packPolicy } from "../../policy/rollout/policy-bundle.ts";
-import { newestDocument } from "../../policy/rollout/policy-history.ts";
-import { promiseChanges } from "../../policy/rollout/promise-changes.ts";
-import { requireSameUnpacked, withUnpacked } from "../../policy/rollout/unpacked-check.ts";
-import { EvaluationTooSlow } from "../../policy/worker-evaluation.ts";
 import { wantedGuests } from "../../status/views/push-capacity.ts";
 import { type EditedPolicy, PolicyDraft } from "./policy-draft.ts";
 import { refuseCanary } from "./push-checks.ts";

@@ -1,7 +1,8 @@
 /** The part of `edit-worker.ts` that runs in the policy thread, or on the main thread if it is quick. */
+
+import { EvaluationTooSlow } from "@berth/host-policy/worker-evaluation";
 import { AgentError, type AgentErrorCode, reasonOf } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
-import { EvaluationTooSlow } from "../../policy/worker-evaluation.ts";
 import { type CheckedEdit, editNewest, type PolicyChange } from "./edit-newest.ts";
 import { applyEdit, type GuestEdit } from "./guest-edit.ts";
 

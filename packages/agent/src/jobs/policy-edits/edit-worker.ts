@@ -2,11 +2,11 @@
 
 import { once } from "node:events";
 import { getPriority } from "node:os";
+import { hasIdleThread, keepThread, takeThread } from "@berth/host-policy/policy-worker";
+import { newestDocument } from "@berth/host-policy/rollout/policy-history";
+import { EvaluationTooSlow } from "@berth/host-policy/worker-evaluation";
 import { AgentError } from "@berth/runtime/agent-error";
-import type { FleetAccess } from "../../operations/fleet-access.ts";
-import { hasIdleThread, keepThread, takeThread } from "../../policy/policy-worker.ts";
-import { newestDocument } from "../../policy/rollout/policy-history.ts";
-import { EvaluationTooSlow } from "../../policy/worker-evaluation.ts";
+import type { FleetAccess } from "../../commands/fleet-access.ts";
 import type { CheckedEdit } from "./edit-newest.ts";
 import type { EditRequest, EditResponse } from "./edit-thread.ts";
 

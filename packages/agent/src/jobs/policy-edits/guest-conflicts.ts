@@ -1,11 +1,11 @@
 import { realpath } from "node:fs/promises";
 import { basename } from "node:path";
+import type { PolicyLoad } from "@berth/host-policy/policy-load-types";
 import type { GuestPromise } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { writtenPaths } from "../../converge/new-guest-policy.ts";
 import type { NewGuest } from "../../converge/new-guest-schema.ts";
-import type { PolicyLoad } from "../../policy/policy-load-types.ts";
 
 export async function refuseConflicts(guest: NewGuest, load: PolicyLoad, config: BerthConfig): Promise<void> {
   const guests = [...load.promises, ...load.guarded].filter((each) => each.kind === "guest");

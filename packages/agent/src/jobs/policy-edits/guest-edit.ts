@@ -1,19 +1,19 @@
 /** The changes that a job can make to a guest's promise. They are data, so that another host can apply them later. */
 
 import { deviceKey, disksByTarget, driveDevice, withImageOf, withMedium } from "@berth/domain-xml";
+import { creationTagName } from "@berth/host-policy/creation-tag";
+import { tagForNewGuest } from "@berth/host-policy/current-creation-tag";
 import { type GuestPromise, isManagedType } from "@berth/model";
 import { isBuildTag, NotEditable, type PromiseEditor } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import * as z from "zod";
-import { promiseDetailsSchema } from "../../backups/saved-guest.ts";
+import { promiseDetailsSchema } from "../../commands/backups/saved-guest.ts";
 import { importedPolicy } from "../../converge/imported-policy.ts";
 import { newGuestPolicy } from "../../converge/new-guest-policy.ts";
 import { newGuestSchema } from "../../converge/new-guest-schema.ts";
 import { UserDataError } from "../../converge/user-data.ts";
 import { refusal } from "../../operations/host-checks.ts";
-import { creationTagName } from "../../policy/creation-tag.ts";
-import { tagForNewGuest } from "../../policy/current-creation-tag.ts";
 import { refuseConflicts, refusePromised } from "./guest-conflicts.ts";
 import { editDevice, editDevices, editSize, parsed, statedDevices } from "./hardware-edits.ts";
 import type { EditedPolicy, PolicyDraft } from "./policy-draft.ts";

@@ -1,10 +1,10 @@
+import type { PolicyLoad } from "@berth/host-policy/policy-load-types";
+import { type PolicyContent, withAppended, withReplaced } from "@berth/host-policy/rollout/policy-bundle";
 import type { EnvironmentPromise, GuestPromise } from "@berth/model";
 import { NotEditable, PromiseEditor, parsePolicy } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Appending } from "../../converge/generated-policy.ts";
 import { notFound } from "../../operations/host-checks.ts";
-import type { PolicyLoad } from "../../policy/policy-load-types.ts";
-import { type PolicyContent, withAppended, withReplaced } from "../../policy/rollout/policy-bundle.ts";
 
 export interface EditedPolicy {
   readonly content: PolicyContent;

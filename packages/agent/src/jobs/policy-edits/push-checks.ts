@@ -1,8 +1,8 @@
+import type { PolicyContent } from "@berth/host-policy/rollout/policy-bundle";
+import { storedNumbers } from "@berth/host-policy/rollout/policy-history";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { smallBundleCharsMax } from "@berth/p2p/schemas/policy-schema";
 import { AgentError } from "@berth/runtime/agent-error";
-import type { PolicyContent } from "../../policy/rollout/policy-bundle.ts";
-import { storedNumbers } from "../../policy/rollout/policy-history.ts";
 import type { RolloutSnapshot } from "../../status/agent-snapshot.ts";
 
 /** Returns why this host may lack the newest policy. Extending an outdated one would drop a peer's later push. */

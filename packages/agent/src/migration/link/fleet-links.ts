@@ -1,13 +1,13 @@
 import type { KeyObject } from "node:crypto";
 import type { HostId } from "@berth/claims";
 import type { Obstacle } from "@berth/drivers/migration-driver";
+import { openingAdvice } from "@berth/fleet/ports/port-diagnosis";
 import { usableAddresses } from "@berth/p2p/discovery/usable-addresses";
 import { publicKeyOfPeer } from "@berth/p2p/identity/host-key";
 import type { MemberStatus, PeerNetwork } from "@berth/p2p/peer-network";
 import { randomId } from "@berth/p2p/requests";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { MoveSettings } from "@berth/runtime/config/move-settings";
-import { openingAdvice } from "../../core/host-facts/port-diagnosis.ts";
 import type { MigrationEndpoint } from "../calls.ts";
 import type { MigrationRpc } from "../migration-rpc.ts";
 import { DirectStreams } from "./direct-streams.ts";

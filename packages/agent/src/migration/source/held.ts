@@ -1,5 +1,5 @@
 import type { GuestId } from "@berth/claims";
-import { heldText, holdAgainst } from "../../membership/holds.ts";
+import { heldText, holdAgainst } from "@berth/fleet/membership/holds";
 import type { MigrationContext } from "../context.ts";
 
 export function whyHeld({ ownership, self }: MigrationContext, guest: GuestId): string | undefined {

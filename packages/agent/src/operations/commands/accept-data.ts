@@ -1,5 +1,5 @@
+import { guestHold } from "@berth/fleet/membership/holds";
 import * as z from "zod";
-import { guestHold } from "../../membership/holds.ts";
 import { obstacleOn, refuseDuringJob, requireGuest } from "../guest-checks.ts";
 import { refusal } from "../host-checks.ts";
 import { name, operation } from "../operation.ts";

@@ -1,8 +1,8 @@
 import { majority, type Profile, profiles } from "@berth/claims";
 import { watchdogSetUpCommand } from "@berth/dead-man/watchdog/watchdog-reset-time";
+import { refuseUnderStandby } from "@berth/fleet/membership/standby-refusal";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
-import { refuseUnderStandby } from "../../membership/standby-refusal.ts";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
 import { type Reachability, reachabilityByHost } from "../../status/views/reachability.ts";
 import { refusal } from "../host-checks.ts";

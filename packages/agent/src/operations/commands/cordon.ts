@@ -1,6 +1,6 @@
 import type { GuestId, HostId } from "@berth/claims";
+import { promisedMemoryKib } from "@berth/host-policy/promised-definition";
 import * as z from "zod";
-import { promisedMemoryKib } from "../../policy/promised-definition.ts";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
 import { listed } from "../../status/findings/finding.ts";
 import { failoverOf } from "../../status/views/failover.ts";

@@ -1,5 +1,5 @@
+import { guestHold } from "@berth/fleet/membership/holds";
 import * as z from "zod";
-import { guestHold } from "../../membership/holds.ts";
 import { failoverOf } from "../../status/views/failover.ts";
 import { blockedText, isBlocked } from "../../status/views/failover-text.ts";
 import { guestsOwnedBy, whyStranded } from "../guest-checks.ts";

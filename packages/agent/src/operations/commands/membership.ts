@@ -1,6 +1,6 @@
+import { refuseHeld } from "@berth/fleet/membership/holds";
+import { refuseUnderStandby } from "@berth/fleet/membership/standby-refusal";
 import * as z from "zod";
-import { refuseHeld } from "../../membership/holds.ts";
-import { refuseUnderStandby } from "../../membership/standby-refusal.ts";
 import { requireVoterSet } from "../member-checks.ts";
 import { operation, voters } from "../operation.ts";
 

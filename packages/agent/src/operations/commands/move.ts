@@ -1,5 +1,5 @@
+import { holdAgainst, refuseHeld } from "@berth/fleet/membership/holds";
 import * as z from "zod";
-import { holdAgainst, refuseHeld } from "../../membership/holds.ts";
 import { operatorCalls } from "../../migration/calls.ts";
 import { requireDestination, requireOwnedHere, requireOwner } from "../guest-checks.ts";
 import { requireReachable } from "../host-checks.ts";

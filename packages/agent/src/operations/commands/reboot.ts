@@ -1,7 +1,7 @@
+import { guestHold, refuseHeld } from "@berth/fleet/membership/holds";
+import { startCommand, stoppedOf, stoppedText } from "@berth/fleet/membership/stops";
 import { guestWord, isManagedType } from "@berth/model";
 import * as z from "zod";
-import { guestHold, refuseHeld } from "../../membership/holds.ts";
-import { startCommand, stoppedOf, stoppedText } from "../../membership/stops.ts";
 import { itemsOf } from "../../status/views/fleet-guests.ts";
 import { reachabilityByHost } from "../../status/views/reachability.ts";
 import { requireGuest, requireOwnedHere, requireOwner } from "../guest-checks.ts";

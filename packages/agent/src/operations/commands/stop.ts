@@ -1,10 +1,10 @@
 import type { GuestId } from "@berth/claims";
+import { guestHold } from "@berth/fleet/membership/holds";
+import { stoppedOf } from "@berth/fleet/membership/stops";
 import { isManagedType } from "@berth/model";
 import { oldestLevel } from "@berth/p2p/transport/protocol-names";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
-import { guestHold } from "../../membership/holds.ts";
-import { stoppedOf } from "../../membership/stops.ts";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
 import { reachabilityByHost } from "../../status/views/reachability.ts";
 import { refuseDuringJob, requireGuest } from "../guest-checks.ts";

@@ -1,6 +1,6 @@
+import { guestHold, hostHold } from "@berth/fleet/membership/holds";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
-import { guestHold, hostHold } from "../../membership/holds.ts";
 import { operation } from "../operation.ts";
 
 export const switchingOff = operation({

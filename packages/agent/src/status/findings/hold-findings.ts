@@ -1,6 +1,6 @@
+import { endCommand, subjectText, timeOfDay } from "@berth/fleet/membership/holds";
+import { startCommand, stoppedText } from "@berth/fleet/membership/stops";
 import { formatDuration } from "@berth/model";
-import { endCommand, subjectText, timeOfDay } from "../../membership/holds.ts";
-import { startCommand, stoppedText } from "../../membership/stops.ts";
 import type { HostItem } from "../items/status-items.ts";
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
 

@@ -1,4 +1,4 @@
-import { openingAdvice } from "../../core/host-facts/port-diagnosis.ts";
+import { openingAdvice } from "@berth/fleet/ports/port-diagnosis";
 import type { PortFaultItem } from "../items/status-items.ts";
 import { atMost, type FindingInput, type FindingResult, listed } from "./finding.ts";
 

@@ -1,5 +1,5 @@
+import { timeOfDay } from "@berth/fleet/membership/holds";
 import { formatDuration } from "@berth/model";
-import { timeOfDay } from "../../membership/holds.ts";
 import type { MaintenanceItem } from "../items/site-items.ts";
 import { atMost, type FindingInput, type FindingResult, listed, remark, verb } from "./finding.ts";
 

@@ -1,11 +1,11 @@
 /** Pings the guest agents of this host's guests. `agent-silence.ts` decides on a report and on a restart. */
 import type { GuestId } from "@berth/claims";
+import { guestHold, hostHold } from "@berth/fleet/membership/holds";
 import type { HostContext } from "../../core/host-context.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
 import type { NoticeOf, Service } from "../../core/service.ts";
 import type { HostGuests } from "../../guests/host-guests.ts";
 import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
-import { guestHold, hostHold } from "../../membership/holds.ts";
 import {
   type Excuses,
   evaluateSilence,

@@ -1,8 +1,8 @@
 import { type GuestId, type GuestView, type HostId, type PlacementSnapshot, planLoss } from "@berth/claims";
+import { reasonWithoutOperator } from "@berth/fleet/membership/stops";
 import type { HealthCondition, HostHealth } from "@berth/p2p/agent-notice";
 import type { HostContext } from "../../core/host-context.ts";
 import type { HostGuests } from "../../guests/host-guests.ts";
-import { reasonWithoutOperator } from "../../membership/stops.ts";
 import type { DiskAccess } from "../../storage/disk-access.ts";
 import type { PinnedWrites } from "../../storage/fencing/pinned-writes.ts";
 

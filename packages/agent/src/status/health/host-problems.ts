@@ -1,7 +1,7 @@
 import type { HostId } from "@berth/claims";
+import type { PolicyInForce } from "@berth/host-policy/policy-in-force";
 import type { MemberStatus } from "@berth/p2p/peer-network";
 import { canonify } from "@berth/policy";
-import type { PolicyInForce } from "../../core/policy-in-force.ts";
 
 /** A renamed host keeps its name in the fleet, but loses the class of that name and the guests that require it. */
 export function lostNameProblem(self: HostId, { classes, promises }: PolicyInForce): string | undefined {

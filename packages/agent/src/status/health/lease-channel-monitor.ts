@@ -1,5 +1,6 @@
 import type { HostId } from "@berth/claims";
 import type { StandbyLink } from "@berth/dead-man/standby/standby-link";
+import { peersOf } from "@berth/fleet/membership/member-readings";
 import { publicKeyOfPeer } from "@berth/p2p/identity/host-key";
 import { endpointsOf } from "@berth/p2p/lease-channel/endpoints";
 import type { ChannelPeer, Endpoint } from "@berth/p2p/lease-channel/lease-channel";
@@ -10,7 +11,6 @@ import type { LeaseWorker } from "../../core/lease/lease-worker.ts";
 import type { ChannelEvent } from "../../core/lease/thread-messages.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
 import { retainMembers, type Service } from "../../core/service.ts";
-import { peersOf } from "../../membership/member-readings.ts";
 
 interface Dependencies extends Pick<HostContext, "home" | "agent" | "clock" | "network" | "eventLog"> {
   readonly leaseWorker: LeaseWorker;

@@ -1,6 +1,8 @@
 /** Probes the peers' ports, at their listed addresses only. The results are used only by status and doctor. */
 import { isDeepStrictEqual } from "node:util";
 import type { HostId } from "@berth/claims";
+import { diagnosePort, type FleetPort, type PortDiagnosis } from "@berth/fleet/ports/port-diagnosis";
+import { isAnswer, isLoopback, type PortOutcome, probePort } from "@berth/fleet/ports/port-probe";
 import { endpointsOf } from "@berth/p2p/lease-channel/endpoints";
 import type { Endpoint } from "@berth/p2p/lease-channel/lease-channel";
 import type { MemberStatus } from "@berth/p2p/peer-network";
@@ -8,8 +10,6 @@ import { randomId } from "@berth/p2p/requests";
 import { AgentError } from "@berth/runtime/agent-error";
 import { Semaphore } from "@berth/runtime/process/semaphore";
 import type { HostContext, Membership } from "../../core/host-context.ts";
-import { diagnosePort, type FleetPort, type PortDiagnosis } from "../../core/host-facts/port-diagnosis.ts";
-import { isAnswer, isLoopback, type PortOutcome, probePort } from "../../core/host-facts/port-probe.ts";
 import { retainMembers, type Service } from "../../core/service.ts";
 import type { MigrationService } from "../../migration/migration-service.ts";
 import type { PortFaultItem } from "../items/peer-items.ts";

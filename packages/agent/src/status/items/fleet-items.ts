@@ -1,5 +1,5 @@
 /** API items for guests, hosts, claims, networks and promises. They follow the conventions in `status-items.ts`. */
-import type { Stopped } from "../../membership/stops.ts";
+import type { Stopped } from "@berth/fleet/membership/stops";
 
 /** The execution state of a copy. `unknown` comes with a `state_reason`, and is never shown as stopped. */
 export type ShownState = string;

@@ -3,7 +3,7 @@
  * seconds and bytes, and times in RFC 3339 UTC. This module has only types, so that the CLI loads no code for it.
  */
 
-import type { Stopped } from "../../membership/stops.ts";
+import type { Stopped } from "@berth/fleet/membership/stops";
 import type { Unreachable } from "./envelope.ts";
 import type { HostItem, ReplicationItem } from "./fleet-items.ts";
 import type { HoldItem } from "./hold-items.ts";

@@ -1,10 +1,10 @@
 import type { HostId } from "@berth/claims";
+import { fleetHosts } from "@berth/fleet/membership/fleet-hosts";
 import { hostReports, type ReportKindWith } from "@berth/p2p/schemas/host-reports";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
 import { ReplicatedValue } from "../../core/replicated-value.ts";
 import type { Service } from "../../core/service.ts";
-import { fleetHosts } from "../../membership/fleet-hosts.ts";
 import type { SnapshotReports } from "../agent-snapshot.ts";
 import { ClockSkew } from "./clock-skew.ts";
 import { EventFeed } from "./event-feed.ts";

@@ -1,10 +1,10 @@
 import type { HostId } from "@berth/claims";
+import { fleetPaths } from "@berth/fleet/membership/fleet-files";
+import type { RecordStore } from "@berth/fleet/store/record-store";
+import { markRolledBack } from "@berth/fleet/store/rollback-guard";
 import type { StorePosition } from "@berth/p2p/agent-notice";
 import type { HostContext } from "../../core/host-context.ts";
 import { type NoticeHandlers, retainMembers, type Service } from "../../core/service.ts";
-import { fleetPaths } from "../../membership/fleet-files.ts";
-import type { RecordStore } from "../../store/record-store.ts";
-import { markRolledBack } from "../../store/rollback-guard.ts";
 import { clonedHosts } from "../health/host-problems.ts";
 
 interface Dependencies extends Pick<HostContext, "home" | "network" | "eventLog" | "events"> {

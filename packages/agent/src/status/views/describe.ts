@@ -1,6 +1,6 @@
 import { decodeHostAdvert } from "@berth/claims";
+import { stoppedOf } from "@berth/fleet/membership/stops";
 import { type EnvironmentPromise, formatPosition } from "@berth/model";
-import { stoppedOf } from "../../membership/stops.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ClaimItem, EventItem, GuestItem, ReplicationItem } from "../items/status-items.ts";
 import { explainGuest } from "./explain-guest.ts";

@@ -1,8 +1,8 @@
 /** Explanation steps for holds, affinity rules, start order and health conditions. Each appears only if it applies. */
 
 import { decodeGuestAdvert, unmetAffinityRules } from "@berth/claims";
-import { guestHold, heldText, hostHold } from "../../membership/holds.ts";
-import { promisedPlacements } from "../../policy/promised-placements.ts";
+import { guestHold, heldText, hostHold } from "@berth/fleet/membership/holds";
+import { promisedPlacements } from "@berth/host-policy/promised-placements";
 import { listed } from "../findings/finding.ts";
 import type { ExplainStep } from "../items/status-items.ts";
 import type { ExplainContext } from "./explain-context.ts";

@@ -1,8 +1,8 @@
 /** Explanation steps for whether a host has the right to run a guest, and whether it does. */
 
 import type { HostId, RunReason } from "@berth/claims";
+import { storageFindingCodes } from "@berth/host-policy/storage-findings";
 import { formatDuration } from "@berth/model";
-import { storageFindingCodes } from "../../policy/storage-findings.ts";
 import { leaseLeftText } from "../findings/lease-text.ts";
 import type { ExplainStep } from "../items/status-items.ts";
 import type { ExplainContext } from "./explain-context.ts";

@@ -8,10 +8,10 @@ import {
   type StartObstacle,
   versionHost,
 } from "@berth/claims";
+import { stoppedOf } from "@berth/fleet/membership/stops";
+import { placementKey } from "@berth/host-policy/placement-key";
 import type { EnvironmentPromise } from "@berth/model";
 import { storageOf } from "@berth/records/state-record";
-import { stoppedOf } from "../../membership/stops.ts";
-import { placementKey } from "../../policy/placement-key.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { Failover } from "../items/status-items.ts";
 import { memoizePerSnapshot } from "./memoize.ts";

@@ -1,12 +1,12 @@
 import type { HostId, PlacementSnapshot } from "@berth/claims";
+import { hasErrors, loadPolicy } from "@berth/host-policy/policy-load";
+import type { PolicyLoad, PolicyLoadInit } from "@berth/host-policy/policy-load-types";
+import { PolicyMemo } from "@berth/host-policy/policy-memo";
+import type { PolicyContent } from "@berth/host-policy/rollout/policy-bundle";
+import { withUnpacked } from "@berth/host-policy/rollout/unpacked-check";
 import { guestTypes } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
-import { hasErrors, loadPolicy } from "../../policy/policy-load.ts";
-import type { PolicyLoad, PolicyLoadInit } from "../../policy/policy-load-types.ts";
-import { PolicyMemo } from "../../policy/policy-memo.ts";
-import type { PolicyContent } from "../../policy/rollout/policy-bundle.ts";
-import { withUnpacked } from "../../policy/rollout/unpacked-check.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 
 type Fleet = Pick<AgentSnapshot, "self" | "members" | "facts">;

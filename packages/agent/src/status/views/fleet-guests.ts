@@ -16,6 +16,8 @@ import {
   type GuestView,
   type HostId,
 } from "@berth/claims";
+import { guestHold } from "@berth/fleet/membership/holds";
+import { stoppedOf } from "@berth/fleet/membership/stops";
 import {
   type EnvironmentPromise,
   formatDuration,
@@ -24,8 +26,6 @@ import {
   type ObservedDomain,
   whyUnknown,
 } from "@berth/model";
-import { guestHold } from "../../membership/holds.ts";
-import { stoppedOf } from "../../membership/stops.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { GuestItem } from "../items/status-items.ts";
 import { failoverOf, soleDataHost } from "./failover.ts";

@@ -1,6 +1,6 @@
 /** Builds the items for hosts, peers and claims. A field that a host never reported is null, never a guess. */
 import type { HostId } from "@berth/claims";
-import { hostHold } from "../../membership/holds.ts";
+import { hostHold } from "@berth/fleet/membership/holds";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ClaimItem, HostItem, PeerItem } from "../items/status-items.ts";
 import { admissionOf } from "./admission.ts";

@@ -11,8 +11,8 @@ import {
   type Plan,
   plan,
 } from "@berth/claims";
-import { guestHold, heldText, hostHold } from "../../membership/holds.ts";
-import { stoppedText } from "../../membership/stops.ts";
+import { guestHold, heldText, hostHold } from "@berth/fleet/membership/holds";
+import { stoppedText } from "@berth/fleet/membership/stops";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { GuestItem } from "../items/status-items.ts";
 import { copyText, guestItemsByName } from "./fleet-guests.ts";

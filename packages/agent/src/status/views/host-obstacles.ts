@@ -8,12 +8,12 @@ import {
   type Obstacle,
   readinessConditions,
 } from "@berth/claims";
+import { hostHold } from "@berth/fleet/membership/holds";
+import { startCommand, stoppedOf, stoppedText } from "@berth/fleet/membership/stops";
+import { placementKey } from "@berth/host-policy/placement-key";
+import type { PolicyInForce } from "@berth/host-policy/policy-in-force";
+import { promisedMemoryKib } from "@berth/host-policy/promised-definition";
 import { type EnvironmentPromise, formatCount, formatPosition } from "@berth/model";
-import type { PolicyInForce } from "../../core/policy-in-force.ts";
-import { hostHold } from "../../membership/holds.ts";
-import { startCommand, stoppedOf, stoppedText } from "../../membership/stops.ts";
-import { placementKey } from "../../policy/placement-key.ts";
-import { promisedMemoryKib } from "../../policy/promised-definition.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ExplainStep } from "../items/status-items.ts";
 import { admissionOf } from "./admission.ts";

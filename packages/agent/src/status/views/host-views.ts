@@ -1,5 +1,5 @@
+import { placementKey } from "@berth/host-policy/placement-key";
 import type { EnvironmentPromise, ObservedNetwork } from "@berth/model";
-import { placementKey } from "../../policy/placement-key.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { Unreachable } from "../items/envelope.ts";
 import type { NetworkItem } from "../items/status-items.ts";

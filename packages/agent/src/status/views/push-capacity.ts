@@ -1,7 +1,7 @@
 import { type HostId, type PlacementGuest, type PlacementSnapshot, plan, planLoss } from "@berth/claims";
+import { placementKey } from "@berth/host-policy/placement-key";
+import { promisedMemoryKib } from "@berth/host-policy/promised-definition";
 import { type EnvironmentPromise, type GuestPromise, isManagedType } from "@berth/model";
-import { placementKey } from "../../policy/placement-key.ts";
-import { promisedMemoryKib } from "../../policy/promised-definition.ts";
 import { listed } from "../findings/finding.ts";
 import type { HostPromises } from "./push-effects.ts";
 

@@ -1,7 +1,7 @@
 import type { HostId, PlacementSnapshot } from "@berth/claims";
+import { placementKey } from "@berth/host-policy/placement-key";
+import { changeKey, type PromiseChange, promiseChanges } from "@berth/host-policy/rollout/promise-changes";
 import { type EnvironmentPromise, isManagedType, redactJson } from "@berth/model";
-import { placementKey } from "../../policy/placement-key.ts";
-import { changeKey, type PromiseChange, promiseChanges } from "../../policy/rollout/promise-changes.ts";
 import type { GuestItem } from "../items/status-items.ts";
 
 export interface PushEffect {

@@ -1,5 +1,5 @@
 import { brokenRules, decodeHostAdvert, type HostSummary, type MaintenanceSlot } from "@berth/claims";
-import { timeOfDay } from "../../membership/holds.ts";
+import { timeOfDay } from "@berth/fleet/membership/holds";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { MaintenanceItem, ShutdownItem, SiteStatus } from "../items/site-items.ts";
 import { backupStatus } from "./backups.ts";

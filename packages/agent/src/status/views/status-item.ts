@@ -1,9 +1,9 @@
 import { grantMs } from "@berth/claims";
+import { stoppedOf, stopsInForce } from "@berth/fleet/membership/stops";
+import type { PolicyInForce } from "@berth/host-policy/policy-in-force";
 import { formatPosition } from "@berth/model";
 import { failedPromises } from "../../converge/pass-report.ts";
 import type { AgentEvent } from "../../core/events/event-file.ts";
-import type { PolicyInForce } from "../../core/policy-in-force.ts";
-import { stoppedOf, stopsInForce } from "../../membership/stops.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import { findingsOf } from "../findings/findings.ts";
 import type { PeerNetworkItem, PolicyItem, StatusItem } from "../items/status-items.ts";

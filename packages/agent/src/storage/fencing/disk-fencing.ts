@@ -1,4 +1,6 @@
 import type { GuestId, HostId } from "@berth/claims";
+import { fencedDisks } from "@berth/host-policy/fenced-disks";
+import { describeProtection } from "@berth/host-policy/write-protection";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { diskFenceOf } from "@berth/runtime/config/disk-fence";
 import type { FencingConfig } from "@berth/runtime/config/fencing";
@@ -16,8 +18,6 @@ import {
 } from "@berth/storage";
 import type { HostContext } from "../../core/host-context.ts";
 import type { NoticeHandlers, Service } from "../../core/service.ts";
-import { fencedDisks } from "../../policy/fenced-disks.ts";
-import { describeProtection } from "../../policy/write-protection.ts";
 import { Unfencing } from "./unfencing.ts";
 
 interface Dependencies extends Pick<HostContext, "agent" | "home" | "network" | "eventLog" | "policy" | "ownership"> {

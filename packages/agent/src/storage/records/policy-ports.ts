@@ -1,9 +1,9 @@
 /** What the machines of `@berth/records` ask about policy and about the domains of the last poll. */
 import type { GuestId } from "@berth/claims";
+import { promisedDefinition } from "@berth/host-policy/promised-definition";
 import { isActive, type ObservedDomain } from "@berth/model";
 import type { StateRecord } from "@berth/records/state-record";
 import type { HostContext } from "../../core/host-context.ts";
-import { promisedDefinition } from "../../policy/promised-definition.ts";
 import { promisedDisks } from "./promised-disks.ts";
 
 export function hostPolicyPorts({ policy, domains }: Pick<HostContext, "policy" | "domains">) {

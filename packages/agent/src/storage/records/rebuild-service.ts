@@ -2,6 +2,17 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { GuestId, HostId } from "@berth/claims";
+import {
+  ownGuests,
+  readRebuild,
+  readSavedGuests,
+  savedGuestsFile,
+  writeRebuild,
+} from "@berth/fleet/membership/rebuild-files";
+import { creationTagName } from "@berth/host-policy/creation-tag";
+import { currentCreationTag } from "@berth/host-policy/current-creation-tag";
+import { readFollowed } from "@berth/host-policy/rollout/followed-policy";
+import { newestForAll } from "@berth/host-policy/rollout/policy-history";
 import { defaultPlannerSettings, statedText, volumePath } from "@berth/planner";
 import { sourceAt } from "@berth/records/disks";
 import type { EarlierGuest, Rebuild } from "@berth/records/rebuild/rebuild";
@@ -15,17 +26,6 @@ import type { ProtocolLoop } from "../../core/protocol-loop.ts";
 import type { NoticeHandlers, NoticeOf, Service } from "../../core/service.ts";
 import { taskOf } from "../../core/tasks.ts";
 import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
-import {
-  ownGuests,
-  readRebuild,
-  readSavedGuests,
-  savedGuestsFile,
-  writeRebuild,
-} from "../../membership/rebuild-files.ts";
-import { creationTagName } from "../../policy/creation-tag.ts";
-import { currentCreationTag } from "../../policy/current-creation-tag.ts";
-import { readFollowed } from "../../policy/rollout/followed-policy.ts";
-import { newestForAll } from "../../policy/rollout/policy-history.ts";
 import { decodeRecord } from "./record-encoding.ts";
 import type { RecordExchange } from "./record-exchange.ts";
 import type { StateRecordStore, StoredRecord } from "./state-record-store.ts";

@@ -1,9 +1,9 @@
+import { guestRule } from "@berth/host-policy/promised-guests";
 import { RebuildCheck, type RebuildCheckPorts } from "@berth/records/rebuild/rebuild-check";
 import type { StartCheckPorts } from "@berth/records/start/start-check";
 import { cachedMetadataOf, classifyDisk, diskHost, mayBeVolume, newerOverlays } from "@berth/storage";
 import type { HostContext } from "../../core/host-context.ts";
 import { realTimers, taskOf } from "../../core/tasks.ts";
-import { guestRule } from "../../policy/promised-guests.ts";
 import { type DiskDependencies, hostDiskPorts } from "./disk-ports.ts";
 import { readReceipt } from "./disk-receipts.ts";
 import { hostPolicyPorts } from "./policy-ports.ts";

@@ -1,10 +1,10 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { definitionsPath } from "@berth/fleet/store/definitions-path";
 import { checksummedLine } from "@berth/runtime/state/checksummed-line";
 import { beforeEach, describe, expect, test } from "vitest";
 import { testDirectory } from "../../../../../test/support/test-directory.ts";
 import { StateRecordStore } from "../../../src/storage/records/state-record-store.ts";
-import { definitionsPath } from "../../../src/store/definitions-path.ts";
 import { record, tpm, uuid } from "./records.ts";
 
 let stateDir = "";

@@ -1,0 +1,332 @@
+/**
+ * Backs a guest up. The task changes nothing of the guest, and yields to whatever else concerns it; its job then waits,
+ * and begins again on the host that has the guest by then. A folder counts only once it has its manifest.
+ */
+
+import { setTimeout as delay } from "node:timers/promises";
+import type { GuestId } from "@berth/claims";
+import {
+  childNamed,
+  deviceKey,
+  devicesIn,
+  disksByTarget,
+  type FirmwareLocation,
+  firmwareLocations,
+  hasEncryptedImage,
+  isSeedPath,
+  isWritableDisk,
+  newElement,
+  readDisk,
+  unsavedFirmware,
+  withChild,
+  writeXml,
+  writtenDisks,
+  writtenShares,
+  type XmlElement,
+} from "@berth/domain-xml";
+import { formatBytes, type GuestPromise, guestWord } from "@berth/model";
+import { statedText } from "@berth/planner";
+import { type Backup, type Folder, GuestBackups, type Manifest } from "@berth/records/backups/catalog";
+import { fingerprintOf } from "@berth/records/disks";
+import { StepDelayed } from "@berth/records/jobs/job-turn";
+import { isSameValue } from "@berth/records/same-value";
+import { uuidIn } from "@berth/records/written-disks";
+import { type imageFiles, ToolError, withToolSupervisor } from "@berth/storage";
+import { BackupImages } from "@berth/storage/backups";
+import { promiseOf } from "../../core/tasks.ts";
+import { nextDefinition } from "../../guests/definitions/next-definition.ts";
+import { lastEpoch } from "../delete/delete-disks.ts";
+import { withExport, withStoppedDisk } from "../shared/disk-export.ts";
+import { withinReserve } from "../shared/free-space.ts";
+import {
+  type DiskGuest,
+  inspect,
+  isAtHome,
+  openIfActive,
+  type PlannedTask,
+  readTaskDisks,
+  redefine,
+  refusal,
+  requireCompleteDisks,
+  requireImages,
+  type TaskControl,
+  type TaskDependencies,
+  type TaskDisk,
+} from "../shared/task-context.ts";
+import { volumeOf } from "../volumes/volume-guest.ts";
+import { readFirmwareFiles } from "./firmware-files.ts";
+import { type KnownGuest, whyNotInPlain, whyUnsupported } from "./guest-identity.ts";
+import { seal, tpmContext } from "./recovery-key.ts";
+import { digestOf, type SavedGuest, savedFiles, savedPromiseSchema } from "./saved-guest.ts";
+import { checkBackup } from "./verify-backups.ts";
+
+type Subject = Pick<DiskGuest, "deps" | "guest" | "jobId">;
+
+const watchMs = 100;
+
+export async function backUp(subject: Subject): Promise<PlannedTask> {
+  const { deps, guest } = subject;
+  requireSupported(deps, guest);
+  await deps.backups.directory().requireUsable();
+  const sentences: string[] = [];
+  const foreign = deps.exports.yields(guest) ? undefined : (await deps.hypervisors.of(guest)).histories?.jobs(guest);
+  return {
+    sentences: [`${guest} is backed up to ${deps.backups.directory().path}.`],
+    isHarmless: true,
+    delay: whyYield(deps, guest) ?? (foreign?.name && `${foreign.name} of ${guest} is running`),
+    run: async (control) => void sentences.push(...(await run(subject, control))),
+    results: () => sentences,
+  };
+}
+
+function requireSupported(deps: TaskDependencies, guest: GuestId) {
+  const { promise, identity } = deps.backups.guest(guest) ?? {};
+  if (promise === undefined) throw refusal(`the policy does not promise ${guest}`);
+  const why = whyUnsupported(promise, identity) ?? whyNotInPlain(promise, identity?.isEncrypted === true);
+  if (why !== undefined) throw refusal(`${guest} cannot be backed up: ${why}`);
+  requireImages(deps, guest);
+  return { promise, identity: identity as KnownGuest };
+}
+
+function whyYield(deps: TaskDependencies, guest: GuestId): string | undefined {
+  const other = deps.backups.openJobs().find(({ guests }) => guests.includes(guest));
+  if (other !== undefined) return `\`berth ${other.command}\` comes first`;
+  const view = deps.ownership.guest(guest);
+  const isSettled = view?.owned === true ? ["running", "suspended"].includes(view.phase) : isAtHome(deps, guest);
+  return isSettled ? undefined : `${guest} is starting, stopping or moving; see \`berth explain ${guestWord(guest)}\``;
+}
+
+/** Makes the backup yield to a job, a start, a move or a change of the promise. */
+async function watch({ deps, guest }: Subject, promise: GuestPromise, ended: AbortSignal): Promise<void> {
+  const isOwned = deps.ownership.owns(guest);
+  for (let seen = deps.policy.promises.get(guest); !ended.aborted; await delay(watchMs)) {
+    const now = deps.policy.promises.get(guest);
+    const why =
+      whyYield(deps, guest) ??
+      (isOwned !== deps.ownership.owns(guest) ? `${guest} was started or stopped` : undefined) ??
+      (now !== seen && (!now || statedText(now) !== statedText(promise)) ? "its promise has changed" : undefined);
+    if (why !== undefined && !ended.aborted) return deps.exports.interrupt(guest, why);
+    seen = now;
+  }
+}
+
+async function run(subject: Subject, control: TaskControl): Promise<readonly string[]> {
+  const { deps, guest, jobId } = subject;
+  const { promise, identity } = requireSupported(deps, guest);
+  const [directory, createdMs] = [deps.backups.directory(), Date.now()];
+  const folder = { uuid: identity.uuid, name: `${timeName(createdMs)}-${jobId.slice(0, 8)}` };
+  const backups = new GuestBackups((await directory.catalog(identity.uuid)).backups);
+  const record = deps.startCheck.recordOf(guest);
+  await directory.create(folder, control.signal);
+  try {
+    const watching = new AbortController();
+    const { texts, ...copied } = await deps.exports
+      .yielding(guest, (yielded) => {
+        queueMicrotask(() => void watch(subject, promise, watching.signal));
+        const signal = AbortSignal.any([control.signal, yielded]);
+        return capture({ ...control, ...subject, signal, promise, identity, folder, backups });
+      })
+      .finally(() => watching.abort());
+    const images = new BackupImages(directory, folder);
+    const files: Record<string, Manifest["files"][string]> = {};
+    for (const file of copied.files) files[file] = await images.digest(file, control.signal);
+    for (const [file, text] of Object.entries(texts)) {
+      await directory.write(`${folder.uuid}/${folder.name}/${file}`, text, control.signal);
+      files[file] = digestOf(text);
+    }
+    const disks = [];
+    for (const disk of copied.disks) {
+      const [{ target }, place] = [disk, readDisk(disk.element)?.place ?? ""];
+      disks.push({ ...fingerprintOf(disk), target, place, bytes: await images.sizeOf(target, control.signal) });
+    }
+    const manifest: Manifest = {
+      version: 1,
+      guest,
+      uuid: folder.uuid,
+      series: backups.of(identity)[0]?.series ?? folder.name,
+      serial: backups.nextSerial,
+      createdMs,
+      host: deps.home.self,
+      parent: copied.parent?.name,
+      record: record && { epoch: record.epoch, serial: record.serial },
+      afterEpoch: identity.deletedEpoch ?? 0,
+      disks,
+      files,
+      leftOut: copied.leftOut,
+    };
+    control.check();
+    await directory.write(`${folder.uuid}/${folder.name}/manifest.json`, `${JSON.stringify(manifest, null, 2)}\n`);
+    const stored = formatBytes(Object.values(files).reduce((sum, { bytes }) => sum + bytes, 0));
+    const kind = copied.parent === undefined ? "full" : "incremental";
+    return [...copied.leftOut, `The ${kind} backup ${folder.name} of ${guest} is complete, and takes ${stored}.`];
+  } catch (error) {
+    // The directory may hang. What stays there has no manifest, and is deleted later.
+    withToolSupervisor(undefined, () => directory.remove(folder)).catch(() => {});
+    throw error;
+  }
+}
+
+interface Capture extends Subject, TaskControl {
+  readonly promise: GuestPromise;
+  readonly folder: Folder;
+  readonly identity: KnownGuest;
+  readonly backups: GuestBackups;
+}
+
+async function capture(job: Capture) {
+  const { deps, guest, promise, folder } = job;
+  await redefine(deps, guest);
+  await using running = await openIfActive(deps, guest);
+  if ((running !== undefined) !== deps.ownership.owns(guest)) throw new StepDelayed(`${guest} is starting or stopping`);
+  const next = await nextDefinition(deps, guest);
+  if (next === undefined) throw refusal(`this host has no definition of ${guest}`);
+  const present = (await running?.definition()) ?? next;
+  if (uuidIn(writeXml(present)) !== folder.uuid) throw new StepDelayed(`${guest} is not recorded yet`);
+  const disks = (await readTaskDisks(deps, present)).filter(({ element }) => !childNamed(element, "shareable"));
+  const why = whyNotSaved(promise, disks, running !== undefined);
+  if (why !== undefined) throw refusal(`${guest} cannot be backed up: ${why}`);
+  if (running === undefined) await requireCompleteDisks(deps, guest, next);
+  let firmware: SavedGuest["firmware"] = [];
+  const readState = async () => {
+    firmware = await Promise.all(firmwareLocations(present).map((location) => savedFirmware(job, location)));
+  };
+  const targets = disks.map(({ target }) => target);
+  const copy = (read: DiskReader, signal: AbortSignal) => copyDisks({ ...job, signal }, disks, read);
+  const copied = running
+    ? await withExport(
+        job,
+        running,
+        targets,
+        (exported, signal) =>
+          copy(({ target }, inner, use) => use(exported.get(target) as imageFiles.ImageFile, inner), signal),
+        readState,
+      )
+    : await whileOff(job, disks, async () => {
+        await readState();
+        return copy((disk, signal, use) => withStoppedDisk(deps, disk, signal, use), job.signal);
+      });
+  const saved: SavedGuest = {
+    version: 1,
+    promise: savedPromiseSchema.parse(promise),
+    isStopped: deps.ownership.guest(guest)?.stoppedBy !== undefined,
+    pools: Object.fromEntries(disks.flatMap((disk) => poolNameOf(deps, disk))),
+    firmware,
+  };
+  const texts = {
+    [savedFiles.definition]: writeXml(withDisks(next, disks)),
+    [savedFiles.guest]: `${JSON.stringify(saved, null, 2)}\n`,
+  };
+  return { ...copied, disks, texts, leftOut: leftOutOf(job, next, targets) };
+}
+
+function whyNotSaved(promise: GuestPromise, disks: readonly TaskDisk[], isRunning: boolean): string | undefined {
+  const isEncrypted = disks.some(({ element }) => hasEncryptedImage(element));
+  if (disks.length === 0) return "it has no disk of its own";
+  if (isEncrypted && !isRunning) return "its encrypted disks can be read only while it runs";
+  return whyNotInPlain(promise, isEncrypted);
+}
+
+type DiskReader = (
+  disk: TaskDisk,
+  signal: AbortSignal,
+  use: (image: imageFiles.ImageFile, signal: AbortSignal) => Promise<string>,
+) => Promise<string>;
+
+/** An increment reads the last backup, so damage there fails it. A new chain then begins. */
+async function copyDisks(job: Capture, disks: readonly TaskDisk[], read: DiskReader) {
+  const directory = job.deps.backups.directory();
+  const images = new BackupImages(directory, job.folder);
+  const copyAll = async (parent: Backup | undefined) => {
+    const files: string[] = [];
+    // The directory may share its file system with guests, which pause when that is full.
+    await withinReserve(new Set([directory.path]), job.signal, async (outer) => {
+      for (const [index, disk] of disks.entries()) {
+        const onProgress = (fraction: number) => job.onProgress((index + fraction) / disks.length, "copying");
+        files.push(
+          await read(disk, outer, (image, signal) =>
+            images.write(disk.target, image, parent?.name, { signal, onProgress }),
+          ),
+        );
+      }
+    });
+    return { files, parent };
+  };
+  const targets = disks.map(({ target }) => target);
+  const parent = job.backups.parentFor(job.identity, targets, job.folder);
+  return copyAll(parent).catch(async (error: unknown) => {
+    if (parent === undefined || job.signal.aborted || !(error instanceof ToolError)) throw error;
+    for (const base of job.backups.chainOf(parent)) {
+      const damage = await checkBackup(directory, base, { signal: job.signal, onProgress: () => {} }, true);
+      if (damage === undefined) continue;
+      job.warn(`a new chain begins, because the backup ${base.name} is damaged: ${damage}`);
+      return copyAll(undefined);
+    }
+    throw error;
+  });
+}
+
+/** Discards the copy of a guest that may have run meanwhile. No lock keeps it off, so a majority is asked. */
+async function whileOff<Result>(
+  job: Capture,
+  disks: readonly TaskDisk[],
+  copy: () => Promise<Result>,
+): Promise<Result> {
+  const { deps, guest } = job;
+  const obstacle = (await promiseOf(deps.startCheck.dataObstacles([guest]))).get(guest);
+  if (obstacle !== undefined) throw refusal(`the state of ${guest} is not here: ${obstacle.why}`);
+  const epoch = lastEpoch(deps, guest);
+  const result = await copy();
+  const stamps = (found: readonly Pick<TaskDisk, "stamp">[]) => found.map(({ stamp }) => stamp ?? null);
+  const files = disks.filter(({ file }) => file !== undefined);
+  const after = await inspect(
+    deps,
+    files.map(({ file = "" }) => file),
+  );
+  const latest = await deps.pools.records.lastEpoch(guest);
+  if (latest === undefined || latest > epoch || !isAtHome(deps, guest) || !isSameValue(stamps(files), stamps(after)))
+    throw new StepDelayed(`${guest} may have run during its backup`);
+  return result;
+}
+
+async function savedFirmware({ deps, folder, signal }: Capture, location: FirmwareLocation) {
+  const [found] = await inspect(deps, [location.path]);
+  if (found?.status.is === "missing") return null;
+  const files = await readFirmwareFiles(location, signal);
+  if (location.kind === "nvram") return { kind: location.kind, files };
+  const { publicKey } = deps.backups.requirePlan();
+  return { kind: location.kind, sealed: seal(JSON.stringify(files), publicKey, tpmContext(folder)) };
+}
+
+function poolNameOf(deps: TaskDependencies, disk: TaskDisk): [target: string, pool: string][] {
+  const pool = volumeOf(deps, disk)?.pool ?? deps.pools.directoryOf(disk.file);
+  const name = pool && deps.pools.declarationOf(pool)?.name;
+  return name === undefined ? [] : [[disk.target, name]];
+}
+
+/** A running guest may still have a disk that its next start lacks. */
+function withDisks(next: XmlElement, disks: readonly TaskDisk[]): XmlElement {
+  const added = disks.flatMap(({ target, element }) => (disksByTarget(next).has(target) ? [] : element));
+  return withChild(next, newElement("devices", {}, [...devicesIn(next), ...added]));
+}
+
+function leftOutOf({ deps, guest }: Subject, next: XmlElement, saved: readonly string[]): readonly string[] {
+  const media = [...disksByTarget(next).values()].filter((disk) => !isWritableDisk(disk));
+  const others = writtenDisks(next).filter(({ target }) => !saved.includes(target));
+  const hasSnapshots = Boolean(deps.startCheck.recordOf(guest)?.extension?.history?.packed);
+  const parts = [
+    ...others.map(({ target, source }) => `the disk ${target} (${source.place})`),
+    ...media.flatMap((disk) => {
+      const { place = "" } = readDisk(disk) ?? {};
+      return isSeedPath(place) ? [] : `the read-only disk ${deviceKey(disk)} (${place})`;
+    }),
+    ...writtenShares(next).map(({ source }) => `the shared directory ${source.place}`),
+    ...(devicesIn(next).some(({ name }) => name === "hostdev") ? ["the data on its host devices"] : []),
+    ...unsavedFirmware(next),
+    ...(hasSnapshots ? ["its snapshots"] : []),
+  ];
+  return parts.map((part) => `The backup does not include ${part}.`);
+}
+
+function timeName(ms: number): string {
+  return new Date(ms).toISOString().replace(/[-:]|\.\d+/g, "");
+}

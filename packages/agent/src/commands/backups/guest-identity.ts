@@ -1,0 +1,93 @@
+/** What a host knows of a guest without asking its hypervisor: which backups are its own, and whether it gets any. */
+import type { GuestId } from "@berth/claims";
+import { disksByTarget, hasEncryptedImage, leftDisks, parseXml, withGuestIdentity, writeXml } from "@berth/domain-xml";
+import type { GuestPromise } from "@berth/model";
+import { parseMetaTag } from "@berth/policy";
+import type { GuestIdentity } from "@berth/records/backups/catalog";
+import { leftPlaces } from "@berth/records/former-disks";
+import type { StartCheck } from "@berth/records/start/start-check";
+import type { StateRecord } from "@berth/records/state-record";
+import { disksOf, uuidIn } from "@berth/records/written-disks";
+import type { HostContext } from "../../core/host-context.ts";
+
+export interface IdentityDependencies extends Pick<HostContext, "config" | "policy"> {
+  readonly startCheck: Pick<StartCheck, "recordOf">;
+  readonly records: { get(guest: GuestId): StateRecord | undefined };
+}
+
+export interface KnownGuest extends GuestIdentity {
+  /** The recorded definition, or the stated one of a guest that has never run. */
+  readonly xml: string;
+  readonly isEncrypted: boolean;
+}
+
+const known = new WeakMap<StateRecord | GuestPromise, KnownGuest | undefined>();
+
+/** The guests that policy wants to exist, on whichever hosts. */
+export function promisedGuests({ policy }: Pick<HostContext, "policy">): ReadonlyMap<GuestId, GuestPromise> {
+  const { guarded, promises } = policy.inForce;
+  const guests = new Map(
+    [...guarded, ...promises].flatMap((each) => (each.kind === "guest" ? [[each.name, each]] : [])),
+  );
+  for (const [name, { state }] of guests) if (state === "delete") guests.delete(name);
+  return guests;
+}
+
+/** Undefined if the guest has never run, and its promise states no definition. */
+export function knownGuest(deps: IdentityDependencies, promise: GuestPromise): KnownGuest | undefined {
+  const record = deps.startCheck.recordOf(promise.name);
+  if (!known.has(record ?? promise)) known.set(record ?? promise, record ? ofRecord(record) : ofPromise(deps, promise));
+  const guest = known.get(record ?? promise);
+  // Until its first run, the name still has the record of the guest that was deleted.
+  const deletedEpoch = record ? undefined : deps.records.get(promise.name)?.extension?.deletedEpoch;
+  return guest && deletedEpoch !== undefined ? { ...guest, deletedEpoch } : guest;
+}
+
+function backupTag({ meta }: GuestPromise): string | undefined {
+  return meta.map(parseMetaTag).findLast(({ tag }) => tag === "berth_backup")?.value;
+}
+
+/** Says why the guest cannot be backed up at all. */
+export function whyUnsupported(promise: GuestPromise, guest: KnownGuest | undefined): string | undefined {
+  if (promise.type !== "kvm") return `only KVM guests can be backed up, and its type is ${promise.type}`;
+  if (guest === undefined) return "it has never run, so it has no disk yet";
+  return guest.disks.length === 0 ? "it writes to no disk" : undefined;
+}
+
+export function whyExcluded(promise: GuestPromise, guest: KnownGuest | undefined): string | undefined {
+  return backupTag(promise) === "off" ? "it has the tag berth_backup=off" : whyUnsupported(promise, guest);
+}
+
+export function whyNotInPlain(promise: GuestPromise, isEncrypted: boolean): string | undefined {
+  return isEncrypted && backupTag(promise) !== "plain"
+    ? "it has an encrypted disk, whose backup would not be encrypted; give it the tag berth_backup=plain or berth_backup=off"
+    : undefined;
+}
+
+function ofRecord(record: StateRecord): KnownGuest {
+  const { uuid, xml } = record;
+  const parse = parseXml(xml);
+  const disks = record.disks.map(({ source: { place }, ...fingerprint }) => ({ ...fingerprint, place }));
+  return {
+    uuid,
+    xml,
+    disks,
+    earlierPlaces: [...record.disks.flatMap(({ backing }) => backing), ...leftPlaces(record)],
+    restoredSeries: parse.ok ? leftDisks(parse.root).flatMap(({ series }) => series ?? []) : [],
+    deletedEpoch: record.extension?.deletedEpoch,
+    isEncrypted: isEncrypted(xml),
+  };
+}
+
+function ofPromise({ config }: IdentityDependencies, { name, resources }: GuestPromise): KnownGuest | undefined {
+  const parse = parseXml(resources.spec?.xml ?? "");
+  if (!parse.ok) return undefined;
+  const xml = writeXml(withGuestIdentity(parse.root, name, config.identitySeed));
+  const disks = disksOf(xml).map(({ source, target }) => ({ place: source.place, target, shared: false, ids: [] }));
+  return { uuid: uuidIn(xml), xml, disks, earlierPlaces: [], isEncrypted: isEncrypted(xml) };
+}
+
+function isEncrypted(xml: string): boolean {
+  const parse = xml.includes("<encryption") ? parseXml(xml) : undefined;
+  return parse?.ok === true && [...disksByTarget(parse.root).values()].some(hasEncryptedImage);
+}

@@ -1,0 +1,299 @@
+/** The first part of a restore: it verifies a backup, and fills new disks from it. No guest is touched. */
+
+import { dirname } from "node:path";
+import {
+  backingChain,
+  describeSource,
+  diskDevice,
+  disksByTarget,
+  hasEncryptedImage,
+  isWritableDisk,
+  leftDisks,
+  parseXml,
+  readDisk,
+  volumeName,
+  writeXml,
+  type XmlElement,
+} from "@berth/domain-xml";
+import { isSharedPath } from "@berth/host-policy/shared-path";
+import { formatBytes } from "@berth/model";
+import type { BackedUpDisk } from "@berth/records/backups/catalog";
+import { hasNewerFirmware, presentTargets } from "@berth/records/backups/restore-rules";
+import { uuidIn } from "@berth/records/written-disks";
+import type { Pool } from "@berth/runtime/config/pool";
+import { imageFiles } from "@berth/storage";
+import { BackupImages, serveImage } from "@berth/storage/backups";
+import { requireSpace, withinReserve } from "../shared/free-space.ts";
+import { planCreation } from "../shared/job-files.ts";
+import { requireSafeShutdown } from "../shared/shutdown-check.ts";
+import {
+  type DiskGuest,
+  inspect,
+  type PlannedTask,
+  reachableHosts,
+  refusal,
+  type TaskControl,
+  type TaskOf,
+} from "../shared/task-context.ts";
+import {
+  copyInto,
+  createAndFill,
+  hostsSentence,
+  type NewVolume,
+  requireRoom,
+  seal,
+} from "../volumes/volume-creation.ts";
+import { diskOf, placeOf, volumeOf } from "../volumes/volume-guest.ts";
+import { findLoss, lostUnsavedDisks } from "./disk-survival.ts";
+import { restoredDefinition } from "./restored-definition.ts";
+import { firmwareUsers, requireFittingFirmware, requireNoOriginal, requireOwnFirmware } from "./restored-firmware.ts";
+import { openBackup, type SavedGuest } from "./saved-guest.ts";
+import { checkBackup } from "./verify-backups.ts";
+
+type Subject = Pick<DiskGuest, "deps" | "guest" | "jobId">;
+type OpenBackup = ReturnType<typeof withPresentTargets>;
+type Fill = (image: imageFiles.ImageFile, control: TaskControl) => Promise<void>;
+
+interface Destination extends BackedUpDisk {
+  readonly name: string;
+  readonly usedBytes: number;
+  /** The disk that it takes the place of. */
+  readonly element: XmlElement | undefined;
+}
+
+export async function restore(subject: Subject, task: TaskOf<"restore">): Promise<PlannedTask> {
+  const { deps, guest } = subject;
+  const { mode, id, ifLost = false } = task;
+  const record = mode === "replace" ? deps.startCheck.recordOf(guest) : undefined;
+  const parse = parseXml(record?.xml ?? "");
+  const present = parse.ok ? parse.root : undefined;
+  const opened = withPresentTargets(await openBackup(task.source), present);
+  const { backup, saved } = opened;
+  const lossNow = async (created?: readonly string[]) => {
+    const loss = await findLoss(deps, guest, backup, present ?? saved.definition, created);
+    if ("waitsFor" in loss) throw refusal(`${guest} is not restored, because ${loss.waitsFor}`);
+    return loss.restores;
+  };
+  const restores = ifLost ? await lossNow() : "everything";
+  const keepsFirmware = ifLost && hasNewerFirmware(record, backup);
+  const destinations = restores === "everything" ? await destinationsOf(subject, task, opened, present) : [];
+  // The copy takes long. These checks end it, because a recovery counts a step as done once its disks are complete.
+  const checkAgain = async (): Promise<void> => {
+    if (mode === "replace") await requireSafeShutdown(deps, guest, definition);
+    if (ifLost && (await lossNow(created)) !== "everything")
+      throw refusal(`the disks of ${guest} have reappeared, so they stay`);
+  };
+  const { images, ...creation } = await planDisks(subject, task, opened, destinations, checkAgain);
+  const isReplacing = present !== undefined && restores === "everything";
+  const lost = isReplacing ? await lostUnsavedDisks(deps, guest, backup, present) : [];
+  const taken = mode === "add" ? [...(await firmwareUsers(subject, saved.definition, mode))] : [];
+  const { definition, left, sentences } = restoredDefinition({
+    lost,
+    taken,
+    guest,
+    mode,
+    id,
+    backup,
+    images,
+    present,
+    saved: saved.definition,
+  });
+  if (restores !== "nothing") {
+    await requireOwnFirmware(subject, definition, mode);
+    if (mode === "replace") await requireSafeShutdown(deps, guest, definition);
+    if (mode === "foreign") await requireNoOriginal(subject, definition);
+    if (present !== undefined && !keepsFirmware) await requireFittingFirmware(guest, saved, present);
+  }
+  const oldDisks = ifLost || present === undefined ? [] : await describeOldDisks(subject, present, images);
+  const created = [...(creation.paths ?? []), ...(creation.places ?? [])];
+  const isEncrypted = destinations.some(({ element }) => element !== undefined && hasEncryptedImage(element));
+  return {
+    ...creation,
+    sentences: [
+      ...creation.sentences,
+      ...sentences,
+      ...oldDisks,
+      ...(isEncrypted ? ["warning: The restored disks are not encrypted."] : []),
+      ...(restores === "everything" ? backup.leftOut : [`The disks of ${guest} have survived, and stay as they are.`]),
+      ...(keepsFirmware && saved.firmware.length > 0 ? [`${guest} keeps its recorded firmware state.`] : []),
+    ],
+    ...(restores !== "nothing" && { restored: { xml: writeXml(definition), left, keepsFirmware, dropped: [...lost] } }),
+    async run(control) {
+      if (restores !== "everything") throw refusal(`the disks of ${guest} have reappeared, so nothing was done`);
+      if (!keepsFirmware) await deps.backups.firmware.fetch(subject.jobId, task.source);
+      await using _kept = await opened.directory.keepWhileReading(opened.chain, subject.jobId);
+      await verifyChain(opened, control);
+      await creation.run(control);
+      if (!keepsFirmware) await deps.backups.spreadFirmware(subject.jobId, task.source, reachableHosts(deps));
+    },
+  };
+}
+
+async function describeOldDisks({ deps }: Subject, present: XmlElement, replaced: ReadonlyMap<string, unknown>) {
+  const sentences: string[] = [];
+  for (const [target, disk] of disksByTarget(present)) {
+    if (!replaced.has(target)) continue;
+    const source = readDisk(disk);
+    const [here] =
+      source?.type === "file" || source?.type === "volume" ? await inspect(deps, [source]).catch(() => []) : [];
+    const fate = here?.status.is === "missing" ? `missing on ${deps.home.self}` : "kept until you delete it";
+    sentences.push(`The old disk ${describeSource(disk)} is ${fate}.`);
+  }
+  return sentences;
+}
+
+/** Gives the backup's disks the targets that they have in the guest now. `imageOf` finds their files. */
+function withPresentTargets(opened: Awaited<ReturnType<typeof openBackup>>, present: XmlElement | undefined) {
+  const { directory, backup } = opened;
+  const placesOf = (disk: XmlElement, target: string) => [
+    ...[disk, ...backingChain(disk)].flatMap((image) => readDisk(image)?.place ?? []),
+    ...(present ? leftDisks(present) : []).flatMap((left) => (left.target === target ? left.source : [])),
+  ];
+  const disks = [...(present ? disksByTarget(present) : [])].filter(([, disk]) => isWritableDisk(disk));
+  const targets = presentTargets(backup, new Map(disks.map(([target, disk]) => [target, placesOf(disk, target)])));
+  const images = new BackupImages(directory, backup);
+  return {
+    ...opened,
+    backup: { ...backup, disks: backup.disks.map((disk, index) => ({ ...disk, target: targets[index] as string })) },
+    imageOf: (target: string) => images.imageOf(backup.disks[targets.indexOf(target)]?.target ?? target),
+  };
+}
+
+async function verifyChain({ directory, chain }: OpenBackup, control: TaskControl): Promise<void> {
+  for (const [index, backup] of chain.entries()) {
+    const onProgress = (fraction: number) => control.onProgress((index + fraction) / chain.length, "verifying");
+    const problem = await checkBackup(directory, backup, { ...control, onProgress }, true);
+    if (problem !== undefined)
+      throw refusal(`the backup ${backup.name} is damaged: ${problem}; choose another one with --at`);
+  }
+}
+
+async function destinationsOf(
+  { guest }: Subject,
+  { id, mode }: TaskOf<"restore">,
+  { backup, saved, imageOf }: OpenBackup,
+  present: XmlElement | undefined,
+): Promise<readonly Destination[]> {
+  const elements = new Map([...disksByTarget(saved.definition), ...disksByTarget(present ?? saved.definition)]);
+  return Promise.all(
+    backup.disks.map(async (disk) => ({
+      ...disk,
+      // An earlier policy names the disk that this one replaces, as after a move to a pool.
+      name: volumeName(guest, disk.target, id, mode !== "copy"),
+      element: elements.get(disk.target),
+      // The verification reports an image that cannot be read.
+      usedBytes: await imageFiles.copyBytes(imageOf(disk.target)).catch(() => 0),
+    })),
+  );
+}
+
+/** As for a clone, all disks go to pools if any does. */
+async function planDisks(
+  subject: Subject,
+  task: TaskOf<"restore">,
+  opened: OpenBackup,
+  disks: readonly Destination[],
+  afterCopy: () => Promise<void>,
+): Promise<PlannedDisks> {
+  const pools = await Promise.all(disks.map((disk) => poolOf(subject, task, opened.saved, disk)));
+  const first = pools.find((pool) => pool !== undefined);
+  const fillEach = async (control: TaskControl, fillOf: (index: number) => Fill) => {
+    for (const [index, { target }] of disks.entries()) {
+      const onProgress = (fraction: number) => control.onProgress((index + fraction) / disks.length, "copying");
+      await serveImage(opened.imageOf(target), control.signal, (image, signal) =>
+        fillOf(index)(image, { ...control, signal, onProgress }),
+      );
+    }
+    await afterCopy();
+  };
+  if (first === undefined) return planFiles(subject, task, disks, fillEach);
+  const { deps, guest } = subject;
+  const owner = { guest, uuid: task.mode === "copy" ? task.id : uuidIn(writeXml(opened.saved.definition)) };
+  const volumes = disks.map(({ target, name, bytes, usedBytes }, index): NewVolume => {
+    return { pool: pools[index] ?? first, target, name, bytes, usedBytes, owner };
+  });
+  await requireRoom(deps, volumes);
+  return {
+    images: new Map(volumes.map((volume) => [volume.target, diskOf(deps, volume)])),
+    sentences: [
+      ...new Set(volumes.flatMap(({ pool }) => hostsSentence(deps, guest, pool))),
+      ...volumes.map((volume) => destinationSentence(volume, placeOf(deps, volume))),
+    ],
+    places: volumes.map((volume) => placeOf(deps, volume)),
+    intent: { version: 1, volumes },
+    async run(control) {
+      const job = { ...subject, ...control };
+      await createAndFill(job, volumes, (filling) =>
+        fillEach(
+          filling,
+          (index) => (image, part) => copyInto({ ...job, ...part }, image, volumes[index] as NewVolume),
+        ),
+      );
+      for (const volume of volumes) await seal(job, volume, false);
+    },
+  };
+}
+
+type PlannedDisks = PlannedTask & { readonly images: ReadonlyMap<string, XmlElement> };
+
+async function planFiles(
+  subject: Subject,
+  { mode }: TaskOf<"restore">,
+  disks: readonly Destination[],
+  fillEach: (control: TaskControl, fillOf: (index: number) => Fill) => Promise<void>,
+): Promise<PlannedDisks> {
+  const { deps, guest } = subject;
+  const files = disks.map((disk) => {
+    const { type, place = "" } = (mode !== "foreign" && disk.element && readDisk(disk.element)) || {};
+    return { ...disk, path: `${type === "file" ? dirname(place) : deps.config.volumeDir}/${disk.name}.qcow2` };
+  });
+  const local = files.find(({ shared, path }) => shared && !isSharedPath(path));
+  if (local !== undefined && mode !== "foreign")
+    throw refusal(
+      `no shared storage is mounted at ${dirname(local.path)}, where ${local.target} was; mount it, or use --pool`,
+    );
+  const byDirectory = Map.groupBy(files, ({ path }) => dirname(path));
+  for (const [directory, there] of byDirectory)
+    await requireSpace(
+      directory,
+      there.reduce((sum, { usedBytes }) => sum + usedBytes, 0),
+    );
+  const write = (draftOf: (path: string) => string, control: TaskControl) =>
+    withinReserve(new Set(byDirectory.keys()), control.signal, (signal) =>
+      fillEach({ ...control, signal }, (index) => async (image, part) => {
+        const { path, bytes } = files[index] as (typeof files)[number];
+        await imageFiles.createVolume(draftOf(path), bytes);
+        await imageFiles.copyInto(image, { path: draftOf(path), format: "qcow2" }, part.onProgress, part.signal);
+      }),
+    );
+  return {
+    images: new Map(files.map(({ target, path }) => [target, diskDevice("", path, "qcow2")])),
+    sentences: [
+      ...(local ? [`warning: ${guest} gets a local disk, so it cannot fail over; use --pool.`] : []),
+      ...files.map((file) => destinationSentence(file, file.path)),
+    ],
+    ...(await planCreation(subject, { paths: files.map(({ path }) => path), write })),
+  };
+}
+
+/** Without `--pool`, a disk returns to the storage that has it now, or had it at the time of the backup. */
+async function poolOf(
+  { deps }: Subject,
+  { pool: named, mode }: TaskOf<"restore">,
+  saved: SavedGuest,
+  { target, element }: Destination,
+): Promise<Pool | undefined> {
+  const { pools } = deps;
+  if (named !== undefined) return pools.named(named);
+  const found = element && (volumeOf(deps, { target, element })?.pool ?? pools.directoryOf(readDisk(element)?.place));
+  const name = [found && pools.declarationOf(found)?.name, saved.pools[target]].find((each) =>
+    pools.declared.has(each ?? ""),
+  );
+  if (name !== undefined) return pools.named(name);
+  // The hosts create replicas only in a declared pool, and another fleet's storage is not this one's.
+  return found && mode !== "foreign" && pools.volumes(found).mirror === undefined ? found : undefined;
+}
+
+function destinationSentence({ target, usedBytes }: { target: string; usedBytes: number }, place: string): string {
+  return `The disk ${target} is restored to ${place}, about ${formatBytes(usedBytes)}.`;
+}

@@ -1,0 +1,74 @@
+import { guestWord } from "@berth/model";
+import { AgentError } from "@berth/runtime/agent-error";
+import * as z from "zod";
+import type { FleetAccess } from "../fleet-access.ts";
+import { commandRow, onGuest, type PlanContext, type PlannedCommand } from "../guest-command.ts";
+import { asRefusal, definingHosts, findKeptDisks, guestHosts, RemoteGuest } from "../shared/remote-guest.ts";
+
+const command = onGuest("delete", { disks: z.boolean().optional(), foreign_volumes: z.boolean().optional() });
+
+export const deleteGuest = commandRow({
+  ...command,
+  summary: "Shuts a guest down and removes its promise. Its disks are kept unless `disks` is set.",
+  right: "policy",
+  steps: ({ disks }) => [
+    "retire",
+    "undefine",
+    ...(disks ? (["delete-volumes", "delete-disks"] as const) : []),
+    "forget",
+  ],
+  plan: planDelete,
+});
+
+async function planDelete(
+  { guest: name, disks = false, foreign_volumes: foreign }: z.infer<typeof command.request>,
+  { fleet }: PlanContext,
+): Promise<PlannedCommand> {
+  // Nothing may be shut down unless every reachable host can say when its definition is gone.
+  const defining = await definingHosts(name, fleet).catch(asRefusal);
+  const guest = disks ? await hostOfDisks(name, defining, fleet) : undefined;
+  const plan = await guest?.plan({ kind: "delete-disks" });
+  const task = plan && ({ kind: "delete-disks", paths: plan.paths ?? [], epoch: plan.epoch } as const);
+  const removal = { kind: "delete-volumes", foreign } as const;
+  const volumes = await guest?.plan(removal);
+  const { places = [], epoch } = volumes ?? {};
+  const { away: without } = await guestHosts(fleet);
+  return {
+    host: guest?.host,
+    sentences: [
+      `${name} is shut down now, and every host removes its definition.`,
+      ...(volumes?.sentences ?? []),
+      ...(plan?.sentences ?? [
+        `Its disks are kept. \`berth delete ${guestWord(name)} --disks\` can still delete them later.`,
+      ]),
+    ],
+    steps: [
+      { kind: "retire", edit: { kind: "retire", mayBeUnpromised: disks } },
+      { kind: "undefine", without },
+      ...(places.length > 0 ? [{ kind: removal.kind, task: { ...removal, places, epoch }, paths: places }] : []),
+      ...(task ? [{ kind: task.kind, task, paths: task.paths }] : []),
+      { kind: "forget", edit: { kind: "forget", mayBeUnpromised: true }, without },
+    ],
+  };
+}
+
+async function hostOfDisks(name: string, defining: readonly string[], fleet: FleetAccess): Promise<RemoteGuest> {
+  const { answers } = await findKeptDisks(name, fleet);
+  const { up, away } = await guestHosts(fleet);
+  const keeper = answers.find(({ recorded }) => recorded.length > 0)?.host;
+  const isRemoved = (host: string) => ![...up, ...away].includes(host);
+  // A reinstalled host gets no record of a guest that is no longer promised.
+  const isLost = (host: string) =>
+    isRemoved(host) || answers.some((each) => each.host === host && each.hasRecord === false);
+  try {
+    const last = await RemoteGuest.find(name, fleet);
+    if (keeper !== undefined && isLost(last.host)) return new RemoteGuest(name, keeper, fleet);
+    return isRemoved(last.host) ? new RemoteGuest(name, (await fleet.snapshot()).self, fleet) : last;
+  } catch (error) {
+    if (defining.length > 0 || !(error instanceof AgentError)) throw error;
+    if (keeper !== undefined) return new RemoteGuest(name, keeper, fleet);
+    if (error.code !== "REFUSED") throw error;
+    // No host has a new guest that could never start, but its promise names its files.
+    return new RemoteGuest(name, (await fleet.snapshot()).self, fleet);
+  }
+}

@@ -1,0 +1,121 @@
+import { randomUUID } from "node:crypto";
+import { existsSync } from "node:fs";
+import { hostname } from "node:os";
+import type { GuestId, HostId } from "@berth/claims";
+import { canonify } from "@berth/policy";
+import { isFound } from "@berth/records/disks";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { readHypervisor } from "../converge/import-guests.ts";
+import { definedXml, firstDefinition } from "../guests/definitions/next-definition.ts";
+import { type GuestCall, guestCalls, type SnapshotItem } from "../guests/guest-calls.ts";
+import { LocalDetails } from "../guests/guest-details.ts";
+import type { CallRequest, CallResponse } from "../migration/calls.ts";
+import { keptDisks } from "./delete/kept-disks.ts";
+import { withPlannedTask } from "./plan-task.ts";
+import { localImageUsers } from "./shared/image-users.ts";
+import { guestHosts, inspect, openImages, redefine, refusal, type TaskDependencies } from "./shared/task-context.ts";
+import { listNativeSnapshots, nativeImagesOf } from "./snapshots/native-snapshots.ts";
+import { listSnapshots, SnapshotCheck } from "./snapshots/snapshot-integrity.ts";
+
+/** Serves the calls of `guest-calls.ts`, which change no disk, and sends them for the API's clients. */
+export class GuestTasks {
+  readonly #deps: TaskDependencies;
+  readonly #details: LocalDetails;
+
+  constructor(deps: TaskDependencies) {
+    const details = new LocalDetails(deps, (disk) => deps.pools.sizeAt(disk));
+    this.#deps = deps;
+    this.#details = details;
+    const authorized =
+      <Request, Response>(serve: (request: Request, from: HostId) => Response) =>
+      (from: HostId, request: Request) => {
+        authorizeTasks(deps, from);
+        return serve(request, from);
+      };
+    deps.moves.rpc.register({
+      planTask: authorized(({ guest, task }) =>
+        withPlannedTask(deps, { guest, task, jobId: randomUUID() }, (plan) => guestCalls.planTask[1].parse(plan)),
+      ),
+      exportGuest: authorized(({ guest }) => this.#export(guest)),
+      snapshots: (_from, { guest }) => this.#snapshots(guest),
+      guestDetails: async (_from, { guests, fresh }) => {
+        if (!deps.domains.isReachable) throw refusal("its hypervisor does not respond");
+        // A command asks for fresh details before it plans its tasks.
+        if (fresh) for (const guest of guests) await deps.preparer.redefine(guest);
+        return { items: await details.read(guests, fresh) };
+      },
+      hostHas: async (_from, request) => ({ has: await this.#has(request) }),
+      keptDisks: (_from, request) => keptDisks(deps, request),
+      imageUsers: async (_from, { except, images }) => ({ items: await localImageUsers(deps, except, images) }),
+    });
+  }
+
+  call<Name extends GuestCall>(host: HostId, call: Name, request: CallRequest<Name>): Promise<CallResponse<Name>> {
+    return this.#deps.moves.rpc.call(host, call, request);
+  }
+
+  /** A task may have changed the size of an image. */
+  forgetSizes(): void {
+    this.#details.forgetSizes();
+  }
+
+  async #snapshots(guest: GuestId): Promise<CallResponse<"snapshots">> {
+    await redefine(this.#deps, guest);
+    if (firstDefinition(this.#deps, guest) && (await definedXml(this.#deps, guest)) === undefined) return { items: [] };
+    await using images = await openImages(this.#deps, guest);
+    const native = nativeImagesOf({ deps: this.#deps, definition: await images.definition() });
+    if (native !== undefined) return { items: await listNativeSnapshots(this.#deps, native) };
+    const check = new SnapshotCheck({ deps: this.#deps, guest, images, isActive: await images.isActive() });
+    const items = (await listSnapshots({ deps: this.#deps, images })).map(async (snapshot): Promise<SnapshotItem> => {
+      const { name, createdMs, parent = null, isCurrent, hasMemory, overlays } = snapshot;
+      const defect = await check.defectOf(snapshot).catch((error) => ({ state: "unknown", why: reasonOf(error) }));
+      return {
+        name,
+        created_at: new Date(createdMs).toISOString(),
+        parent,
+        current: isCurrent,
+        memory: hasMemory,
+        external: overlays.length > 0,
+        state: defect?.state ?? "complete",
+        ...(defect && { state_reason: defect.why }),
+      };
+    });
+    return { items: await Promise.all(items) };
+  }
+
+  async #export(guest: GuestId): Promise<CallResponse<"exportGuest">> {
+    await redefine(this.#deps, guest);
+    const hypervisor = await this.#deps.hypervisors.of(guest);
+    const reader = {
+      guestDefinitions: (_uri: string, names: readonly string[]) =>
+        hypervisor.domainXml(names, "inactive", { fresh: new Set(names) }),
+      networkDefinitions: (_uri: string, names: readonly string[]) => hypervisor.networkXml(names, "inactive"),
+    };
+    const { uri } = hypervisor;
+    const observed = {
+      type: uri.startsWith("xen") ? "xen" : "kvm",
+      uri,
+      observation: await hypervisor.observe({ skipMonitor: true }),
+    } as const;
+    const hostClass = canonify(hostname().split(".")[0] ?? "");
+    return { ...(await readHypervisor(reader, observed, ({ name }) => name === guest)), hostClass };
+  }
+
+  async #has({ kind, name }: CallRequest<"hostHas">): Promise<boolean> {
+    const { domains, config } = this.#deps;
+    if (kind === "network")
+      return domains.observation?.what.networks.some((each) => each.name === name && each.active) === true;
+    if (kind === "bridge")
+      return config.embedded || (!name.includes("/") && existsSync(`/sys/class/net/${name}/bridge`));
+    return (await inspect(this.#deps, [name])).every(isFound);
+  }
+}
+
+/** @throws AgentError NOT_AUTHORISED unless that host may have this one work on images */
+export function authorizeTasks(deps: TaskDependencies, from: HostId): void {
+  const { agent, home } = deps;
+  if (!guestHosts(deps).includes(from))
+    throw new AgentError("NOT_AUTHORISED", `${from} is a witness or an observer; run this on a host that runs guests`);
+  if (from !== home.self && !agent.remoteOrders)
+    throw new AgentError("NOT_AUTHORISED", `it has \`remote_orders: false\`; run this on ${home.self}`);
+}

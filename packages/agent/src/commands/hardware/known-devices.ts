@@ -1,0 +1,33 @@
+import { guestHardware } from "@berth/domain-xml";
+import type { Hardware } from "../../guests/guest-calls.ts";
+import { statedDevices } from "../../jobs/policy-edits/hardware-edits.ts";
+import type { RemoteGuest } from "../shared/remote-guest.ts";
+
+export interface KnownDevices extends Pick<Hardware, "disks" | "nics"> {
+  /** The hardware of the running guest. */
+  readonly running: Hardware | undefined;
+  /** The disks, media and interfaces that policy has taken away, but that the running guest has not released. */
+  readonly unreleased: ReadonlySet<string>;
+}
+
+/** The devices that a guest has now, or will have. One that is off gets what policy has added only at its start. */
+export async function knownDevices(guest: RemoteGuest): Promise<KnownDevices> {
+  const [now, { policy }] = await Promise.all([guest.details(), guest.fleet.snapshot()]);
+  const promise = policy.promises.filter((each) => each.kind === "guest").find(({ name }) => name === guest.name);
+  const stated = guestHardware(statedDevices(promise));
+  // The first version decides the order, and the last one the values.
+  const versions = [now, stated, ...(now.active ? [now.next_start ?? now] : [])];
+  const wanted = [stated, now.next_start ?? now].flatMap(keysInUse);
+  return {
+    running: now.active ? now : undefined,
+    unreleased: new Set(now.active ? keysInUse(now).filter((key) => !wanted.includes(key)) : []),
+    disks: [...new Map(versions.flatMap(({ disks }) => disks.map((disk) => [disk.target, disk] as const))).values()],
+    nics: [...new Map(versions.flatMap(({ nics }) => nics.map((nic) => [nic.mac, nic] as const))).values()].filter(
+      ({ mac }) => mac !== "",
+    ),
+  };
+}
+
+function keysInUse({ disks, nics }: Pick<Hardware, "disks" | "nics">): string[] {
+  return [...disks.flatMap(({ target, source }) => (source === null ? [] : target)), ...nics.map(({ mac }) => mac)];
+}

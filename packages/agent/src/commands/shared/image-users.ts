@@ -1,0 +1,177 @@
+import { existsSync } from "node:fs";
+import type { GuestId } from "@berth/claims";
+import {
+  childNamed,
+  devicesIn,
+  firmwareLocations,
+  parseXml,
+  readDisk,
+  backingChain as statedChain,
+} from "@berth/domain-xml";
+import { withFollowedPolicy } from "@berth/host-policy/rollout/followed-policy";
+import { fingerprintOf, isSameDisk, sourceAt } from "@berth/records/disks";
+import { AgentError, conditionOf, reasonOf } from "@berth/runtime/agent-error";
+import { backingChain, type DiskSource, diskHost } from "@berth/storage";
+import { writtenPaths } from "../../converge/new-guest-policy.ts";
+import type { KnownImage } from "../../guests/guest-calls.ts";
+import { guestHosts, inspect, refusal, type TaskDependencies } from "./task-context.ts";
+
+interface Use {
+  readonly guest: string;
+  readonly source: DiskSource;
+}
+
+/**
+ * Returns another guest that uses each of these images, if there is one. @throws AgentError unless every host answers
+ */
+export async function fleetImageUsers(
+  deps: TaskDependencies,
+  except: GuestId | undefined,
+  disks: readonly (DiskSource | string)[],
+  hosts = guestHosts(deps),
+): Promise<ReadonlyMap<string, string>> {
+  const paths = disks.map((disk) => (typeof disk === "string" ? disk : disk.place));
+  if (paths.length === 0) return new Map();
+  const images = (await inspect(deps, disks)).map((found, index) => ({
+    ...fingerprintOf(found),
+    path: wirePath(paths[index] as string),
+  }));
+  const subject = except === undefined ? paths.join(", ") : `the images of ${except}`;
+  const ask = (host: string) =>
+    deps.moves.rpc.call(host, "imageUsers", { except, images }).catch((error: unknown) => {
+      throw new AgentError(
+        "OPERATION_INVALID",
+        `a guest on ${host} might use ${subject}, and ${reasonOf(error)}; try again when every host answers`,
+        { condition: conditionOf(error) },
+      );
+    });
+  const answers = await Promise.all(hosts.map(ask));
+  const places = new Map(paths.map((path) => [wirePath(path), path]));
+  return new Map(
+    answers.flatMap(({ items }) => items.map(({ path, guest }) => [places.get(path) ?? path, guest] as const)),
+  );
+}
+
+/** Release 0.3.0 accepts only absolute paths, and the name of a Ceph image is none. */
+function wirePath(place: string): string {
+  return place.startsWith("/") ? place : `//${place}`;
+}
+
+/** Looks at every domain of this host with its snapshots, whether promised or not, and at all records and promises. */
+export async function localImageUsers(
+  deps: TaskDependencies,
+  except: GuestId | undefined,
+  images: readonly KnownImage[],
+) {
+  const distinct = (uses: readonly Use[]) => [
+    ...new Map(uses.filter(({ guest }) => guest !== except).map((use) => [use.source.place, use])).values(),
+  ];
+  const recorded = recordedUses(deps, except);
+  const stated = distinct([...(await definedUses(deps)), ...promisedUses(deps)]);
+  // A record lists the backing images of its disks. Those of other images are only in their headers.
+  const hasChain = new Set(
+    deps.records.guests.flatMap((guest) =>
+      guest === except ? [] : (deps.records.get(guest)?.disks.map(({ source }) => source.place) ?? []),
+    ),
+  );
+  const below = await backingUses(
+    deps,
+    stated.filter(({ source }) => !hasChain.has(source.place)),
+  );
+  const uses = distinct([...recorded, ...stated, ...below]);
+  const found = await inspect(
+    deps,
+    uses.map(({ source }) => source),
+  );
+  return images.flatMap((image) => {
+    const use =
+      uses[
+        found.findIndex(
+          (here, index) =>
+            [here.path, wirePath(uses[index]?.source.place ?? "")].includes(image.path) || isSameDisk(image, here),
+        )
+      ];
+    return use === undefined ? [] : { path: image.path, guest: use.guest };
+  });
+}
+
+async function definedUses({ domains, hypervisors }: TaskDependencies): Promise<readonly Use[]> {
+  if (!domains.isReachable) throw refusal("its hypervisor does not respond");
+  const uses: Use[] = [];
+  for (const guest of [...domains.byName.keys()].filter((name) => hypervisors.hasMemory(name))) {
+    const hypervisor = await hypervisors.of(guest);
+    for (const view of ["active", "inactive"] as const) {
+      const { texts, refused } = await hypervisor.domainXml([guest], view, { fresh: new Set([guest]) });
+      if (refused.size > 0) throw refusal(`the definition of ${guest} cannot be read: ${refused.get(guest)}`);
+      uses.push(...usesIn(guest, texts.get(guest)));
+    }
+    const { histories } = hypervisor;
+    for (const xml of histories?.documents((await histories.read(guest))?.packed ?? "").values() ?? [])
+      uses.push(...usesIn(guest, xml));
+  }
+  return uses;
+}
+
+/** A record under a former name of the excepted guest has its UUID. */
+function recordedUses({ records }: TaskDependencies, except: GuestId | undefined): readonly Use[] {
+  return records.guests.flatMap((guest) => {
+    const record = records.get(guest);
+    if (record === undefined || record.extension?.off === "deleted" || record.uuid === records.get(except ?? "")?.uuid)
+      return [];
+    const sources = record.disks.flatMap(({ source, backing }) => [source, ...backing.map(sourceAt)]);
+    return [...usesIn(guest, record.xml), ...sources.map((source) => ({ guest, source }))];
+  });
+}
+
+function promisedUses({ policy: { inForce }, config }: TaskDependencies): readonly Use[] {
+  // A new fleet has no policy yet, and so promises nothing.
+  if (inForce.generation === 0 && inForce.bad && existsSync(withFollowedPolicy(config).policyPath))
+    throw refusal("its policy cannot be loaded");
+  return [...inForce.promises, ...inForce.guarded].flatMap((promise) => {
+    if (promise.kind !== "guest") return [];
+    const { name: guest, resources, devices = [] } = promise;
+    const paths = [resources.baseline ?? "", ...writtenPaths(promise, config.volumeDir)].filter((path) =>
+      path.startsWith("/"),
+    );
+    const xml = resources.spec?.xml ?? `<domain><devices>${devices.join("")}</devices></domain>`;
+    return [...usesIn(guest, xml), ...paths.map((path) => ({ guest, source: sourceAt(path) }))];
+  });
+}
+
+async function backingUses(deps: TaskDependencies, uses: readonly Use[]): Promise<readonly Use[]> {
+  const found = await inspect(
+    deps,
+    uses.map(({ source }) => source),
+  );
+  const below: Use[] = [];
+  for (const [index, { guest }] of uses.entries()) {
+    const { path, stamp, status } = found[index] ?? {};
+    if (path === undefined || (stamp === undefined && status?.is !== "denied")) continue;
+    // Another job may just have replaced the file, as a restore does. It is then absent for a moment.
+    const chain = (await chainBelow(deps, path)) ?? (await chainBelow(deps, path));
+    if (chain === undefined) throw refusal(`the image ${path} of ${guest} cannot be read`);
+    below.push(...chain.map((each) => ({ guest, source: sourceAt(each) })));
+  }
+  return below;
+}
+
+/** Undefined if the image exists and cannot be read. The merge of another job may just have deleted it. */
+async function chainBelow(deps: TaskDependencies, path: string): Promise<readonly string[] | undefined> {
+  const chain = await backingChain(path, diskHost(deps.policy.resolveVolume));
+  return chain ?? ((await inspect(deps, [path]))[0]?.status.is === "missing" ? [] : undefined);
+}
+
+/** @param xml of a domain, a snapshot or a checkpoint */
+function usesIn(guest: string, xml = ""): readonly Use[] {
+  const parse = parseXml(xml);
+  if (!parse.ok) return [];
+  const domain = childNamed(parse.root, "domain") ?? parse.root;
+  const images = devicesIn(domain).flatMap((device) =>
+    device.name === "disk" ? [device, ...statedChain(device)] : [],
+  );
+  const sources = [
+    ...images.flatMap((image) => readDisk(image) ?? []),
+    ...firmwareLocations(domain).map(({ path }) => sourceAt(path)),
+  ];
+  return sources.map((source) => ({ guest, source }));
+}
