@@ -206,7 +206,7 @@ describe("tidy rules on conforming code", () => {
       "an import from a lower layer of the agent",
       checkAgentLayers,
       "packages/agent/src/api/a.ts",
-      'import "../store/a.ts";',
+      'import "../core/a.ts";',
     ],
     ["a conditional test", checkSkips, "test/a.test.ts", 'describe.skipIf(!ready)("x", () => {});'],
     ["a table of tests", checkSkips, "test/a.test.ts", 'it.each([1])("x", () => {});'],

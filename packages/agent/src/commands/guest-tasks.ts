@@ -11,11 +11,11 @@ import { type GuestCall, guestCalls, type SnapshotItem } from "../guests/guest-c
 import { LocalDetails } from "../guests/guest-details.ts";
 import type { CallRequest, CallResponse } from "../migration/calls.ts";
 import { keptDisks } from "./delete/kept-disks.ts";
-import { withPlannedTask } from "./plan-task.ts";
 import { localImageUsers } from "./shared/image-users.ts";
 import { guestHosts, inspect, openImages, redefine, refusal, type TaskDependencies } from "./shared/task-context.ts";
 import { listNativeSnapshots, nativeImagesOf } from "./snapshots/native-snapshots.ts";
 import { listSnapshots, SnapshotCheck } from "./snapshots/snapshot-integrity.ts";
+import { taskRowOf } from "./task-table.ts";
 
 /** Serves the calls of `guest-calls.ts`, which change no disk, and sends them for the API's clients. */
 export class GuestTasks {
@@ -34,7 +34,7 @@ export class GuestTasks {
       };
     deps.moves.rpc.register({
       planTask: authorized(({ guest, task }) =>
-        withPlannedTask(deps, { guest, task, jobId: randomUUID() }, (plan) => guestCalls.planTask[1].parse(plan)),
+        taskRowOf(task).plan({ deps, guest, jobId: randomUUID() }, task, (plan) => guestCalls.planTask[1].parse(plan)),
       ),
       exportGuest: authorized(({ guest }) => this.#export(guest)),
       snapshots: (_from, { guest }) => this.#snapshots(guest),

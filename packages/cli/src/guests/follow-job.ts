@@ -21,17 +21,6 @@ const cancellationSeconds = 15;
 const progressStep = 5;
 /** `--timeout` applies to these steps, and to a job that waits. Work on images takes as long as it takes. */
 const timedSteps: readonly JobItem["step"][] = ["policy", "retire", "undefine", "forget"];
-const measuredSteps: readonly JobItem["step"][] = [
-  "clone",
-  "new-disk",
-  "create-disk",
-  "grow-disk",
-  "move-disk",
-  "verify-replicas",
-  "back-up",
-  "verify-backups",
-  "restore",
-];
 
 export function isTimed({ state, step }: JobItem): boolean {
   return state !== "running" || timedSteps.includes(step);
@@ -115,10 +104,7 @@ function progressText({
 }: JobItem): string | undefined {
   if (state === "waiting") return `The job waits: ${reason}.`;
   // Other work is shown only once it has turned out to be slow.
-  if (
-    (step === "clone" && activity === "copying") ||
-    (seconds_left !== undefined && step !== null && measuredSteps.includes(step))
-  ) {
+  if ((step === "clone" && activity === "copying") || seconds_left !== undefined) {
     const percent = progressStep * Math.floor((100 * (progress ?? 0)) / progressStep);
     return percent < 100
       ? `${activity.replace(/^./, (first) => first.toUpperCase())} on ${host}: ${percent}%`

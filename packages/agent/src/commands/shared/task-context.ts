@@ -86,7 +86,27 @@ export interface TaskRecovery<Task extends GuestTask> {
   undo?(subject: InterruptedTask, task: Task): Promise<void>;
 }
 
-export type TaskRecoveries = { readonly [Kind in GuestTask["kind"]]?: TaskRecovery<TaskOf<Kind>> };
+/** The task of a job's guest, on the host that owns the guest or is its home. */
+export type TaskSubject = Pick<TaskGuest, "deps" | "guest" | "jobId">;
+
+/** Plans a task, and keeps open what the plan needs until `use` has settled. */
+export type TaskPlanner<Task extends GuestTask> = <Result>(
+  subject: TaskSubject,
+  task: Task,
+  use: (planned: PlannedTask) => Result | Promise<Result>,
+) => Promise<Result>;
+
+export interface TaskRow<Task extends GuestTask> {
+  readonly plan: TaskPlanner<Task>;
+  /** Describes the task in events, as in "grow disk vda of web1". */
+  text(guest: GuestId, task: Task): string;
+  /** Absent if the task leaves nothing to recover in files. */
+  readonly recovery?: TaskRecovery<Task>;
+  /** Applies instead of `recovery` if the task's intent names volumes. */
+  readonly volumeRecovery?: TaskRecovery<Task>;
+}
+
+export type TaskRows<Kinds extends GuestTask["kind"]> = { readonly [Kind in Kinds]: TaskRow<TaskOf<Kind>> };
 
 export interface TaskDisk extends InspectedDisk {
   readonly target: string;

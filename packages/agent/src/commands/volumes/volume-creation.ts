@@ -272,3 +272,9 @@ export async function discardVolumes(subject: InterruptedTask): Promise<"undone"
     await subject.deps.pools.volumes(pool).remove(name);
   return "undone";
 }
+
+/** Recovers a task that creates volumes. */
+export const volumeCreation = {
+  recover: discardVolumes,
+  undo: async (subject: InterruptedTask) => void (await discardVolumes(subject)),
+};

@@ -17,8 +17,8 @@ import type { FleetAccess } from "../../commands/fleet-access.ts";
 import { authorizeTasks } from "../../commands/guest-tasks.ts";
 import type { JobPlan } from "../../commands/job-plan.ts";
 import { type JobApi, type JobRequest, planJob } from "../../commands/plan-job.ts";
-import { taskText } from "../../commands/plan-task.ts";
 import type { TaskDependencies } from "../../commands/shared/task-context.ts";
+import { taskRowOf } from "../../commands/task-table.ts";
 import { promiseOf } from "../../core/tasks.ts";
 import { checkJob, requireJobQuorum } from "../../operations/check-request.ts";
 import { refuseDuringJob } from "../../operations/guest-checks.ts";
@@ -191,7 +191,7 @@ export class JobRequests implements JobApi {
   }
 
   #audit({ operator, command, steps, guests }: GuestJob, from: HostId, prefix: string): Promise<void> {
-    const tasks = steps.flatMap(({ task }) => (task === undefined ? [] : taskText(guests[0], task)));
+    const tasks = steps.flatMap(({ task }) => (task === undefined ? [] : taskRowOf(task).text(guests[0], task)));
     const entry = {
       at: new Date().toISOString(),
       operator,

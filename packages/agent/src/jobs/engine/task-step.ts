@@ -3,29 +3,24 @@
 import { guestOf } from "@berth/records/jobs/job";
 import { StepDelayed } from "@berth/records/jobs/job-turn";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
-import { taskText, withPlannedTask } from "../../commands/plan-task.ts";
-import { diskRecoveries } from "../../commands/shared/disk-recoveries.ts";
 import type {
   InterruptedTask,
   PlannedTask,
   TaskDependencies,
-  TaskRecoveries,
   TaskRecovery,
 } from "../../commands/shared/task-context.ts";
-import { snapshotRecoveries } from "../../commands/snapshots/snapshot-recoveries.ts";
+import { taskRowOf } from "../../commands/task-table.ts";
 import { hasVolumes } from "../../commands/volumes/volume-guest.ts";
-import { volumeRecoveries } from "../../commands/volumes/volume-recoveries.ts";
 import { encodeWarning } from "../../core/legacy-text.ts";
 import type { GuestTask } from "../../guests/guest-calls.ts";
 import { refusal } from "../../operations/host-checks.ts";
 import type { JobTurn, StepHandler } from "./job-turn.ts";
 import { progressEstimator } from "./progress-estimate.ts";
 
-const recoveries: TaskRecoveries = { ...diskRecoveries, ...snapshotRecoveries };
-
 export function taskStep(deps: TaskDependencies, task: GuestTask): StepHandler {
+  const row = taskRowOf(task);
   const recoveryOf = ({ step }: JobTurn) =>
-    (hasVolumes(step.intent) ? volumeRecoveries : recoveries)[task.kind] as TaskRecovery<GuestTask>;
+    (hasVolumes(step.intent) ? row.volumeRecovery : row.recovery) as TaskRecovery<GuestTask>;
   const estimate = progressEstimator();
   const subjectOf = (turn: JobTurn): InterruptedTask => ({
     deps,
@@ -56,7 +51,7 @@ export function taskStep(deps: TaskDependencies, task: GuestTask): StepHandler {
       level: "info",
       code: "OPERATOR",
       guest: guestOf(job),
-      text: `${job.operator}: ${taskText(guest, task)}`,
+      text: `${job.operator}: ${row.text(guest, task)}`,
     });
     if (hasVolumes(planned.intent)) deps.spaceMonitor.refresh();
     for (const sentence of planned.results?.() ?? []) turn.log(sentence);
@@ -65,7 +60,7 @@ export function taskStep(deps: TaskDependencies, task: GuestTask): StepHandler {
   return {
     async perform(turn) {
       await deps.exports.interrupt(turn.guest, `\`berth ${turn.job.command}\` comes first`);
-      await withPlannedTask(deps, { guest: turn.guest, task, jobId: turn.job.id }, (planned) => run(turn, planned));
+      await row.plan({ deps, guest: turn.guest, jobId: turn.job.id }, task, (planned) => run(turn, planned));
     },
     recover: (turn) => recoveryOf(turn).recover(subjectOf(turn), task),
     undo: async (turn) => recoveryOf(turn).undo?.(subjectOf(turn), task),

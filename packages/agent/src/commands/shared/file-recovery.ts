@@ -1,12 +1,11 @@
 import { recoverCreation, undoCreation } from "@berth/records/jobs/storage/file-creation";
 import { promiseOf } from "../../core/tasks.ts";
-import { recoverDeletion } from "../delete/delete-disks.ts";
-import { recoverGrowth } from "../hardware/grow-disk.ts";
 import { thaw } from "./freeze.ts";
 import { creationIntent, creationPorts, readIntent } from "./job-files.ts";
-import { type InterruptedTask, openIfActive, type TaskRecoveries } from "./task-context.ts";
+import { type InterruptedTask, openIfActive } from "./task-context.ts";
 
-const creation = {
+/** Recovers a task that creates image files. */
+export const fileCreation = {
   async recover(subject: InterruptedTask) {
     const { files, isBackup } = readIntent(creationIntent, subject);
     await using images = isBackup ? await openIfActive(subject.deps, subject.guest) : undefined;
@@ -22,15 +21,4 @@ const creation = {
   async undo(subject: InterruptedTask) {
     await promiseOf(undoCreation(creationPorts(subject, false), readIntent(creationIntent, subject).files));
   },
-};
-
-export const diskRecoveries: TaskRecoveries = {
-  clone: creation,
-  restore: creation,
-  "create-disk": creation,
-  "new-disk": creation,
-  // The task only checks that an image is free, which may no longer be true.
-  "use-disk": { recover: async () => "undone" },
-  "grow-disk": { recover: recoverGrowth },
-  "delete-disks": { recover: recoverDeletion },
 };
