@@ -1,31 +1,25 @@
-import { productionRules } from "@berth/claims/testing";
 import { expect, test } from "vitest";
 import type { Fault } from "../src/faults/faults.ts";
-import { type Builds, productionBuilds } from "../src/host/builds.ts";
 import { directedFleet } from "../src/mutants/directed-fleet.ts";
-import { buildsWith } from "../src/mutants/mutant.ts";
 import type { GuestSpec } from "../src/world/fleet-spec.ts";
 import { World } from "../src/world/world.ts";
 
 const crash = (host: number, atMs: number): Fault => ({ kind: "agent-crash", host, atMs, forMs: 300_000 });
 const firstGuestStops: Fault = { kind: "guest-crash", guest: 0, atMs: 40_000, forMs: 1 };
-const earlierRelease = buildsWith({ standby: { ...productionRules.standby, respondsToQueries: () => false } });
 
 /** All guests run on h1, whose agent crashes before the first of them stops. h2 to h4 vote, and h5 does not. */
-function afterStop(guests: readonly Partial<GuestSpec>[], faults: readonly Fault[] = [], oldHosts: string[] = []) {
+function afterStop(guests: readonly Partial<GuestSpec>[], faults: readonly Fault[] = []) {
   const fleet = directedFleet([crash(0, 30_000), firstGuestStops, ...faults]);
   const specs = guests.flatMap((own, index) =>
     fleet.guests.map((guest) => ({ ...guest, name: `web${index + 1}`, runsAlreadyOn: [0], ...own })),
   );
-  const host: Builds["host"] = (init) => (oldHosts.includes(init.host) ? earlierRelease : productionBuilds).host(init);
-  const world = new World({ ...fleet, hosts: 5, guests: specs }, { builds: { ...productionBuilds, host } });
+  const world = new World({ ...fleet, hosts: 5, guests: specs });
   world.runUntil(65_000);
   expect(world.oracle.violations).toEqual([]);
   const observer = world.machineAt(4);
   return {
     hosts: specs.map(({ name }) => world.oracle.executions.copiesOf(name).map(({ node }) => `h${node + 1}`)[0]),
     seen: observer.agent?.core.summary(observer.now()).extendedLeases?.find((each) => each.host === "h1"),
-    charter: world.machineAt(0).charter,
   };
 }
 
@@ -76,21 +70,4 @@ test("guests whose names fill several datagrams are judged together", () => {
   const neighbor = { eligible: [1], runsAlreadyOn: [1], memoryMib: 60 * 1024 };
   expect(afterStop([...guests(1024), neighbor]).hosts).toEqual(["h2", "h2", "h2", "h2", "h2"]);
   expect(afterStop([...guests(2048), neighbor]).hosts).toEqual([undefined, "h1", "h1", "h1", "h2"]);
-});
-
-test("the charter names only successors of an earlier release", () => {
-  const { charter } = afterStop([{ eligible: [0, 1, 2] }], [], ["h3"]);
-  expect(charter?.guests).toMatchObject([{ guest: "web1", successors: ["h3"] }]);
-});
-
-test("among earlier releases, a successor for the stopped guest is necessary and sufficient", () => {
-  const old = ["h2", "h3", "h4", "h5"];
-  expect(afterStop([{ eligible: [0, 1] }, { eligible: [0] }], [], old).hosts).toEqual(["h2", undefined]);
-  expect(afterStop([{ eligible: [0] }, { eligible: [0, 1] }], [], old).hosts).toEqual([undefined, "h1"]);
-});
-
-test("one upgraded peer keeps a healthy guest from being paused in vain, and still counts the earlier releases", () => {
-  const old = ["h2", "h3", "h4"];
-  expect(afterStop([{ eligible: [0, 1] }, { eligible: [0] }], [], old).hosts).toEqual([undefined, "h1"]);
-  expect(afterStop([{ eligible: [0, 1] }, { eligible: [0, 2] }], [], old).hosts).toEqual(["h2", "h3"]);
 });

@@ -21,7 +21,7 @@ test.each([
     await expect.poll(() => host.isReady(names), soon).toBe(true);
   }
   await fleet.calm(["web"]);
-  // The charter's successors are refreshed every 3 s.
+  // The charter's guests are refreshed every 3 s.
   await fleet.pass(fleet.profile.fenceMs);
   await owner.daemon("agent").kill();
   await owner.signalGuest("web", "KILL");

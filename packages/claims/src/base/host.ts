@@ -243,7 +243,6 @@ export interface HostView {
   readonly usesPins?: true;
   /** Absent if there are none. */
   readonly extendedLeases?: readonly ExtendedHost[];
-  /** Absent from the snapshots of releases up to 0.4.0. */
   readonly ballots?: BallotsView;
   /** The hosts without an agent whose guests a change of voters or profile would restart. Absent if there are none. */
   readonly standbysWithGuests?: readonly HostId[];
@@ -255,7 +254,6 @@ export interface HostView {
     readonly liveHosts: number;
     readonly quarantineMs: number;
     readonly sealed: boolean;
-    /** Absent from the snapshots of releases up to 0.2.0+500fbbe. */
     readonly registers?: number;
   };
 }

@@ -11,8 +11,8 @@ export interface StandingVotes {
 export interface StandbyGuest {
   readonly guest: GuestId;
   readonly uuid: string;
-  /** The hosts of earlier releases that could start it. The others respond to a query instead. */
-  readonly successors: readonly HostId[];
+  /** The standby of release 0.5.0 needs this list, and may read the charter during an upgrade. @until 0.7.0 */
+  readonly successors: readonly [];
   /** No other host takes the guest, even if this host loses its lease. */
   readonly isPinned?: true;
 }

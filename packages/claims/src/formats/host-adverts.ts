@@ -30,7 +30,7 @@ interface Tagged {
   readonly pins: number | undefined;
   /** The host has a guest with `on_isolated=run_if_pinned`. */
   readonly wantsPins: boolean;
-  /** The host responds to a standby's queries (`failover-queries.ts`). */
+  /** Tells release 0.5.0 that the host responds to a standby's queries (`failover-queries.ts`). @until 0.7.0 */
   readonly judgesFailovers: boolean;
   readonly capacityKib: number | undefined;
   /** A fingerprint of the guests that the host's policy wants; empty without a policy. */

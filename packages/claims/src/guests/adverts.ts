@@ -98,7 +98,7 @@ export function hostAdvert(context: ControllerContext, now: Now, answers: readon
     answers: new Set(answers),
     pins: here.pinned.size,
     wantsPins: here.wantsPins,
-    judgesFailovers: context.rules.standby.respondsToQueries(),
+    judgesFailovers: true,
     capacityKib: here.memoryForGuestsKib,
     policy: here.policy,
     prefers: new Set(here.prefers),

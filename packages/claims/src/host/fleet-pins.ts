@@ -1,11 +1,10 @@
-/** Keeps pins in force where the registers alone would not: against older releases, and through `reset-quorum`. */
+/** Keeps pins in force through `reset-quorum`, where the registers alone would not. */
 
 import type { Now } from "../base/time.ts";
 import type { Ballot, GuestId, HostId, Register } from "../base/types.ts";
 import { resourcesOf } from "../claimant/resource-claims.ts";
 import { tombstone } from "../formats/collect-messages.ts";
 import { decodeGuestAdvert, type GuestReport } from "../formats/guest-adverts.ts";
-import type { Prepare } from "../formats/messages.ts";
 import { decodeRegister, encodeRegister, type RegisterValue } from "../formats/registers.ts";
 import { namedRun } from "../formats/run-id.ts";
 import type { AgentRun } from "./agent-run.ts";
@@ -15,17 +14,6 @@ export function usesPins({ here, gossip, startupBarrier }: AgentRun): boolean {
   return (
     here.wantsPins || here.pinned.size > 0 || reports.some((report) => report?.wantsPins || (report?.pins ?? 0) > 0)
   );
-}
-
-/** Removes the pinned guests and their resources from the PREPARE of an agent run that has not announced pins. */
-export function withoutPinned({ voter, gossip, guests }: AgentRun, from: HostId, prepare: Prepare): Prepare {
-  const { self, rules } = guests.context;
-  // After a clone or a wiped disk, a host advertises under a higher number than that of its agent run.
-  const isAnnounced =
-    (gossip.store.get(from, "host")?.life ?? 0) >= prepare.life && gossip.store.reportOf(from)?.pins !== undefined;
-  if (rules.pins.servesPinned(from === self || isAnnounced)) return prepare;
-  const read = (name: GuestId) => decodeRegister(name, voter?.state.registers.get(name)?.value ?? tombstone);
-  return { ...prepare, guests: prepare.guests.filter((name) => read(read(name).heldBy ?? name).run.pin === undefined) };
 }
 
 /** Returns a survivor whose pins this host may not know completely. A reset must wait for it. */

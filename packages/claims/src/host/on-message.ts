@@ -9,7 +9,6 @@ import { withdrawConfirmation } from "../guests/running/disk-fence.ts";
 import type { Rules } from "../rules/rules.ts";
 import { extendLease } from "../voter/lease-view.ts";
 import type { AgentRun } from "./agent-run.ts";
-import { withoutPinned } from "./fleet-pins.ts";
 
 export interface MessageDependencies {
   readonly rules: Rules;
@@ -66,9 +65,7 @@ export function onMessage(
     const before = agentRun.membership.config.number;
     agentRun.voter?.handle(
       from,
-      message.kind === "prepare"
-        ? withoutOriginalsGuests(agentRun, from, withoutPinned(agentRun, from, message))
-        : message,
+      message.kind === "prepare" ? withoutOriginalsGuests(agentRun, from, message) : message,
       now,
     );
     if (agentRun.membership.config.number !== before) onActivated(deps.outbox, agentRun, now);

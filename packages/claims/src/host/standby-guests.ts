@@ -2,19 +2,14 @@
 
 import type { StandbyGuest } from "../base/standby-types.ts";
 import type { Now } from "../base/time.ts";
-import type { GuestId, HostId, PromisedGuest } from "../base/types.ts";
-import { decodeHostAdvert } from "../formats/host-adverts.ts";
-import { obstacleOn } from "../guests/claiming/readiness.ts";
+import type { GuestId, PromisedGuest } from "../base/types.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { isHeld } from "../guests/orders/held-guests.ts";
 import { needsNoLease } from "../guests/running/pinning.ts";
 import { ownedClaim } from "../guests/state/claim.ts";
 import type { GuestState } from "../guests/state.ts";
-import { advertisedConditions, obstacleTo, readinessConditions } from "../placement/obstacles.ts";
 
 const refreshMs = 3_000;
-/** Bounds the work in a large fleet. One successor with an agent is enough. */
-const successorsMax = 5;
 
 export class StandbyGuests {
   #listed: ReadonlyMap<GuestId, StandbyGuest>;
@@ -64,32 +59,7 @@ function entryOf(
   known: StandbyGuest | undefined,
 ): StandbyGuest {
   const isPinned = needsNoLease(context, g);
-  const successors = isPinned ? [] : olderSuccessors(context, promise, known);
   const uuid = g.observed?.uuid ?? promise.uuid ?? "";
-  const isSame = known?.uuid === uuid && known.successors.join() === successors.join();
-  if (isSame && (known.isPinned === true) === isPinned) return known;
-  return { guest: g.guest, uuid, successors, ...(isPinned && { isPinned }) };
-}
-
-/** Returns the hosts that could start the guest, and whose release cannot tell a standby so. */
-function olderSuccessors(
-  context: ControllerContext,
-  promise: PromisedGuest,
-  known: StandbyGuest | undefined,
-): HostId[] {
-  const adverts = context.gossip.store.hosts;
-  // An agent that has just started has no adverts yet.
-  const successors: HostId[] = known?.successors.filter((host) => !adverts.has(host)) ?? [];
-  for (const [host, advert] of adverts) {
-    if (successors.length >= successorsMax) break;
-    if (decodeHostAdvert(advert).judgesFailovers) continue;
-    const conditions = {
-      ...advertisedConditions(advert, promise.placementKey),
-      ...readinessConditions(obstacleOn(context, host, promise.guest)),
-      // A lease can return at any time. The standby's probes show which hosts are there.
-      lease: false,
-    };
-    if (host !== context.self && obstacleTo("place", conditions) === undefined) successors.push(host);
-  }
-  return successors;
+  if (known?.uuid === uuid && (known.isPinned === true) === isPinned) return known;
+  return { guest: g.guest, uuid, successors: [], ...(isPinned && { isPinned }) };
 }

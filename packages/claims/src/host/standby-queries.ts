@@ -42,9 +42,9 @@ export class StandbyQueries {
   }
 
   onQuery(host: HostId, text: string, now: Now): void {
-    const { rules, outbox, here } = this.#context;
+    const { outbox, here } = this.#context;
     const query = decodeQuery(text);
-    if (query === undefined || !rules.standby.respondsToQueries()) return;
+    if (query === undefined) return;
     const untilMs = now.bootMs + recentMs;
     const others = this.#pages.filter(
       (each) => each.untilMs > now.bootMs && (each.host !== host || each.query.page !== query.page),

@@ -1,5 +1,4 @@
 /** A standby's rounds of probes, which show whether its peers can take its guests (protocol, step 24). */
-import type { StandbyGuest } from "../base/standby-types.ts";
 import type { GuestId, HostId } from "../base/types.ts";
 import {
   decodeResponse,
@@ -61,16 +60,14 @@ export class FailoverPoll {
     return (this.#answers.get(host) ?? 0) >= steadyProbes;
   }
 
-  /** Whether a peer would start the guest. Earlier releases give no verdict, so the charter lists those that could. */
-  isTaken({ guest, successors }: Pick<StandbyGuest, "guest" | "successors">): boolean {
-    const { verdict = "unknown", rounds = 0 } = this.#verdicts.get(guest) ?? {};
-    if (verdict === "unknown") return successors.some((host) => this.hasAgent(host));
+  /** Whether a peer would start the guest. */
+  isTaken(guest: GuestId): boolean {
+    const { verdict, rounds = 0 } = this.#verdicts.get(guest) ?? {};
     return verdict === "takes" && rounds >= steadyVerdicts;
   }
 
-  /** Whether a running guest may be paused. If only earlier releases answer, no verdict is possible or needed. */
-  mayPause(entry: Pick<StandbyGuest, "guest" | "successors">): boolean {
-    if (this.#verdicts.size === 0) return true;
-    return this.#verdicts.get(entry.guest)?.verdict === "unneeded" || this.isTaken(entry);
+  /** Whether a running guest may be paused. */
+  mayPause(guest: GuestId): boolean {
+    return this.#verdicts.get(guest)?.verdict === "unneeded" || this.isTaken(guest);
   }
 }

@@ -96,15 +96,14 @@ export class Standby {
     now: Now,
   ): GuestId | undefined {
     const poll = this.#poll;
-    const entries = new Map(guests.map((entry) => [entry.guest, entry]));
-    const takesRunning = running.every((guest) => poll.mayPause(entries.get(guest) ?? { guest, successors: [] }));
+    const takesRunning = running.every((guest) => poll.mayPause(guest));
     const all = voters.map(({ voter }) => voter);
     const serving = voters.flatMap(({ voter, host }) => (poll.hasAgent(host) ? voter : []));
     const hasQuorum = this.#rules.isQuorum(all, serving);
     return guests.find((entry) => {
       const downMs = now.bootMs - (this.#downSinceMs.get(entry.guest) ?? now.bootMs);
       if (entry.isPinned === true || downMs < standbyPatienceMs) return false;
-      return this.#rules.standby.givesUp(poll.isTaken(entry), takesRunning, hasQuorum);
+      return this.#rules.standby.givesUp(poll.isTaken(entry.guest), takesRunning, hasQuorum);
     })?.guest;
   }
 

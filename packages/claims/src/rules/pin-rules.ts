@@ -18,6 +18,4 @@ export const pinRules = Object.freeze({
   survivesFence: (isPinned: boolean): boolean => isPinned,
   /** `reset-quorum` writes the pins that the survivors advertise, which the resetting voter may have missed. */
   keepsAtReset: (): boolean => true,
-  /** A voter shows a pinned register to no release that would ignore the pin. */
-  servesPinned: (understandsPins: boolean): boolean => understandsPins,
 });

@@ -17,8 +17,6 @@ export const standbyRules = {
   /** Giving up the lease pauses all unpinned guests, so they and a guest that has stopped must be able to fail over. */
   givesUp: (takesStopped: boolean, takesRunning: boolean, hasQuorum: boolean): boolean =>
     takesStopped && takesRunning && hasQuorum,
-  /** Earlier releases do not tell a standby whether they can take its guests. */
-  respondsToQueries: (): boolean => true,
   /** A standby cannot follow a change of voters or profile, so its host's guests would restart. */
   refusesChange: (keepsGuests: boolean, isForced: boolean): boolean => keepsGuests && !isForced,
   /** A host that has regained its lease waits for silent peers, because the voters may not have noticed the outage. */

@@ -285,19 +285,6 @@ describe("beside an older release", () => {
     fleet.startAgent("h4");
     fleet.advanceUntil(() => view()?.pinnedTo === undefined, 5_000);
   });
-
-  test("the voters keep a pinned claim from a host that was downgraded during a partition", () => {
-    const copies = (weakened: Weakened) => {
-      const { fleet, policy, partition } = site({ blocksClaim: () => false, ...weakened });
-      partition();
-      asOlderRelease(fleet, "h4");
-      fleet.startAgent("h4");
-      policy("h4", {}, ["h4"]);
-      fleet.advance(40_000);
-      return fleet.running("g");
-    };
-    expect([copies({}), copies({ servesPinned: () => true })]).toEqual([["h1"], ["h1", "h4"]]);
-  });
 });
 
 describe("a guest that any host may run", () => {

@@ -63,7 +63,7 @@ export const productionBuilds: Builds = {
   standby: (ports) => new Standby(ports),
 };
 
-/** Creates a host that behaves like releases up to 0.2.0+500fbbe, which have no state version. */
+/** Creates a host that writes registers without a state version, as releases up to 0.2.0+500fbbe stored them. */
 export function createOldHost(init: HostInit): Host {
   return createHostWith(init, { ...productionRules, inheritedVersion: () => undefined, fencesWithRecord: () => true });
 }

@@ -12,7 +12,7 @@ export interface FleetSpec {
   readonly fenceExpiresLocks?: boolean;
   /** Whether no fault can excuse a pause or an unclean shutdown during a power-off. @default false */
   readonly isOrderly?: boolean;
-  /** Node numbers of the machines with `standby: false`, which behave as earlier releases do. @default none */
+  /** Node numbers of the machines with `standby: false`. @default none */
   readonly withoutStandby?: readonly number[];
   readonly seed: number;
   readonly profile: ProfileName;

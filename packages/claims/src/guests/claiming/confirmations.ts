@@ -34,7 +34,7 @@ export function askRivals(context: ControllerContext, g: GuestState, rivals: rea
   return noteCondition(g, "outrankedSinceMs", now);
 }
 
-/** Releases up to 0.2.0+e1c7737 answer no question. */
+/** Releases up to 0.2.0+e1c7737 answer no question. Their adverts still arrive, so that a second copy ends. */
 export function runsOlderRelease({ gossip }: ControllerContext, host: HostId): boolean {
   const advert = gossip.store.hosts.get(host);
   return advert !== undefined && decodeHostAdvert(advert).answers === undefined;
