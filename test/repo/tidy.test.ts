@@ -16,7 +16,9 @@ function readJson<T>(path: string): T {
   return JSON.parse(readFileSync(`${root}/${path}`, "utf8")) as T;
 }
 
-const rootManifest = readJson<imports.Manifest & { readonly files: readonly string[] }>("package.json");
+const rootManifest = readJson<imports.Manifest & { readonly files: readonly string[]; readonly version: string }>(
+  "package.json",
+);
 const manifests = new Map(
   Object.keys(imports.layers).map((name) => [name, readJson<imports.Manifest>(`packages/${name}/package.json`)]),
 );
@@ -39,6 +41,7 @@ describe("the repository", () => {
     ["file reads have a size limit", () => conduct.checkUnboundedReads(files)],
     ["tests wait for conditions instead of sleeping", () => conduct.checkSleeps(files)],
     ["no test is disabled", () => conduct.checkSkips(files)],
+    ["no code for an earlier release is overdue", () => conduct.checkOverdue(files, rootManifest.version)],
     ["links and referenced pages exist", () => checkLinks(readTexts(), paths)],
     ["packaged pages link only to packaged files", () => checkPackagedLinks(readTexts(), rootManifest.files)],
     ["source files that pages name exist", () => checkNamedSources(readTexts(), paths)],

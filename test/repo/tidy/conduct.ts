@@ -102,3 +102,14 @@ export function checkSkips(files: readonly SourceFile[]): Finding[] {
       return findings;
     });
 }
+
+/** Code for the previous release alone names the release that no longer needs it. */
+export function checkOverdue(files: readonly SourceFile[], version: string): Finding[] {
+  return files.flatMap((file) =>
+    [...file.text.matchAll(/@until (\d+\.\d+\.\d+)/g)].flatMap(({ 1: until = "", index }) =>
+      until.localeCompare(version, "en", { numeric: true }) > 0
+        ? []
+        : findingAt(file, index, `this code was needed only until ${until}`, "delete it, with its tests"),
+    ),
+  );
+}

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { checkErrors, checkSkips, checkSleeps } from "./conduct.ts";
+import { checkErrors, checkOverdue, checkSkips, checkSleeps } from "./conduct.ts";
 import {
   checkCycles,
   checkDeclared,
@@ -213,4 +213,13 @@ describe("tidy rules on conforming code", () => {
   ])("accept %s", (_what, check, path, text) => {
     expect(problems(check, path, text)).toEqual([]);
   });
+});
+
+it.each([
+  ["0.9.0", 0],
+  ["0.10.0", 1],
+  ["1.0.0", 1],
+])("in release %s, code that is needed until 0.10.0 has %i findings", (version, count) => {
+  const marked = `// ${"@"}until 0.10.0`;
+  expect(problems((files) => checkOverdue(files, version), core, marked)).toHaveLength(count);
 });

@@ -54,7 +54,7 @@ export class ReadinessService implements Service {
     };
   }
 
-  /** Returns the obstacles by host, including this one. Hosts on older releases are absent. */
+  /** Returns the obstacles by host, including this one. Hosts that have not reported are absent. */
   reports(): ReadonlyMap<HostId, { readonly obstacles: readonly StartObstacle[] }> {
     return this.#replicated.values();
   }

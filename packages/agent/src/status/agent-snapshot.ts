@@ -30,7 +30,7 @@ export type SnapshotReports = {
   >;
 };
 
-/** Everything that the local API shows. A new CLI reads it as JSON from an older agent, so field names are fixed. */
+/** Everything that the local API shows. A new CLI reads it as JSON from an agent of the previous release, so field names are fixed. */
 export interface AgentSnapshot extends SnapshotReports {
   readonly fleet: string;
   readonly self: HostId;
@@ -46,12 +46,11 @@ export interface AgentSnapshot extends SnapshotReports {
   readonly deadMan: { readonly sign: DeadManLiveness["kind"]; readonly heartbeat?: DeadManHeartbeat };
   /** Conditions that weaken split-brain protection on this host. Empty if the protection is complete. */
   readonly degraded: readonly string[];
-  /** Absent from older releases. */
   readonly leaseChannel?: LeaseChannelState;
   readonly portFaults?: readonly PortFault[];
   readonly members: MemberDocument;
   readonly peers: readonly MemberStatus[];
-  /** `offsetMs` is the peer's wall clock minus this host's. Absent from older releases. */
+  /** `offsetMs` is the peer's wall clock minus this host's. */
   readonly clockSkew?: readonly { readonly host: HostId; readonly offsetMs: number }[];
   readonly counters: Readonly<Record<PeerCounter, number>>;
   readonly facts: ReadonlyMap<HostId, Aged<HostFactsNotice> & { readonly hypervisorDownMs?: number }>;
@@ -63,7 +62,7 @@ export interface AgentSnapshot extends SnapshotReports {
   readonly lastPass?: PassReport;
   readonly acts: readonly Aged<Action>[];
   readonly draining: boolean;
-  /** The jobs that are unfinished or have failed. Agents up to release 0.3.0 have no such list. */
+  /** The jobs that are unfinished or have failed. */
   readonly jobs?: readonly JobItem[];
   /** The latest migration of each guest from this host. They can be many, so they are not in this snapshot's JSON. */
   readonly moves?: () => readonly MoveItem[];

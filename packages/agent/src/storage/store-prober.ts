@@ -101,7 +101,7 @@ export class StoreProber implements Service {
     };
   }
 
-  /** Returns the reports by host, including this one. Hosts without stores or on older releases are absent. */
+  /** Returns the reports by host, including this one. Hosts without stores are absent. */
   reports(): ReadonlyMap<HostId, Omit<NoticeOf<"stores">, "kind">> {
     return this.#replicated.values();
   }

@@ -1,13 +1,7 @@
 import { AgentError } from "@berth/runtime/agent-error";
-import { expect, it, vi } from "vitest";
+import { expect, it } from "vitest";
 import { textRequest } from "../../src/api/socket-request.ts";
 import { ApiFixture } from "./api-fixture.ts";
-
-// A current agent must be understood without its wording.
-vi.mock("../../src/core/legacy-text.ts", async (original) => ({
-  ...(await original()),
-  legacyErrorCondition: () => undefined,
-}));
 
 it.each([
   ["/v1/later", {}, "ROUTE_UNKNOWN"],

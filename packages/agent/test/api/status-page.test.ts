@@ -62,7 +62,7 @@ describe("outage timelines", () => {
   const down = entry("h1", 9, "PEER_DOWN", { host: "h3", level: "warning" });
   const started = entry("h3", 12, "LIFE_BEGINS");
   const migrated = ["MOVED", "CLAIMED"].map((code) => entry("h2", 5, code, { guest: "web3" }));
-  const created = entry("h2", 10, "CLAIMED", { guest: "b", text: "b claimed, epoch 1" });
+  const created = entry("h2", 10, "CLAIMED", { guest: "b", epoch: 1 });
 
   it.each<[string, boolean, TimelineEntry[]]>([
     [
@@ -70,7 +70,7 @@ describe("outage timelines", () => {
       false,
       [entry("h3", 1, "MAINTENANCE", { host: "h3" }), ...migrated, { ...down, level: "info" }],
     ],
-    ["Job: berth clone a b", false, [entry("h1", 1, "JOB", { text: "job 1, `berth clone a b`, begins" }), created]],
+    ["Job: berth clone a b", false, [entry("h1", 1, "JOB", { command: "clone a b" }), created]],
     [
       "Job: berth clone a c",
       false,

@@ -35,6 +35,19 @@ const note = (text: string) => ({ level: "info", code: "NOTE", text }) as const;
 const texts = (eventLog: EventLog, id = 0, sinceMs?: number) => eventLog.since(id, sinceMs).map(({ text }) => text);
 
 describe("EventLog", () => {
+  it("reads the epoch and the command of an event that states them only in its text", async () => {
+    const first = open();
+    first.write({ level: "info", code: "CLAIMED", text: "web claimed, epoch 7" });
+    first.write({ level: "info", code: "JOB", text: "ann began job 1a2b, `berth clone web db`" });
+    await first.close();
+    expect(open().since(0)).toEqual(
+      expect.arrayContaining([
+        expect.objectContaining({ epoch: 7 }),
+        expect.objectContaining({ command: "clone web db" }),
+      ]),
+    );
+  });
+
   it("returns the entries of earlier agent runs first, with their run numbers and increasing ids", async () => {
     const first = open();
     first.write(note("a"));

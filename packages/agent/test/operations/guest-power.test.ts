@@ -18,9 +18,9 @@ function withView(view: Partial<AgentSnapshot["claims"]["guests"][number]>): Age
   return withClaims({ guests: fleet().claims.guests.map((one) => ({ ...one, ...view })) });
 }
 
-function withOlder(host: string, features = ["holds"]): AgentSnapshot {
+function withOlder(host: string): AgentSnapshot {
   const snapshot = fleet();
-  const peers = snapshot.peers.map((peer) => (peer.member.hostId === host ? { ...peer, features } : peer));
+  const peers = snapshot.peers.map((peer) => (peer.member.hostId === host ? { ...peer, features: ["holds"] } : peer));
   return { ...snapshot, peers };
 }
 
@@ -29,7 +29,7 @@ const held = () =>
 const isolated = () => withClaims({ leaseRemainingMs: 0, votersHeard: 1 }, fleet({ h2: 60, h3: 60 }));
 
 it.each<[string, Command, () => AgentSnapshot, string]>([
-  ["the release on h2 does not support stops", stop("web1"), () => withOlder("h2"), "REFUSED"],
+  ["the release on h2 is too old for a stop", stop("web1"), () => withOlder("h2"), "REFUSED"],
   ["h1 has no quorum", stop("web1"), isolated, "REFUSED"],
   ["is in gossip mode", stop("web1"), () => withView({ isInGossipMode: true }), "REFUSED"],
   ["guest web1 is held", stop("web1"), held, "REFUSED"],
@@ -49,24 +49,11 @@ it.each(["web3", "removed"])("lifts the stop of %s without its owner or a promis
   expect(steps).toMatchObject([{ kind: "stop", guest, forMs: 0 }]);
 });
 
-it("limits the number of stops only while a member reads none in the registers, and always allows a start", () => {
-  const guests = ["web3", ...Array.from({ length: 232 }, (_, at) => `idle${1_000 + at}`)];
-  const stops = guests.map((guest) => ({ guest, serial: 1, by: "bob", isConfirmed: true }));
-  const check = (command: Command, snapshot: AgentSnapshot) =>
-    checkRequest({ command, strict: true }, withClaims({ stops }, snapshot)).steps;
-  const mixed = withOlder("h2", ["holds", "guest-power"]);
-  const message = "233 guests are stopped, which is the limit of the release on h2";
-  expect(() => check(stop("web1"), mixed)).toThrow(expect.objectContaining({ code: "REFUSED", message }));
-  expect(check({ kind: "start", guest: "web3", operator }, mixed)).toMatchObject([{ forMs: 0 }]);
-  expect(check(stop("web1"), fleet())).toMatchObject([{ kind: "stop", guest: "web1" }]);
-});
-
 it("clears the register of a guest that is not known to be stopped, unless that would refuse the command", () => {
   const check = (snapshot: AgentSnapshot) =>
     checkRequest({ command: { kind: "start", guest: "web1", operator } }, snapshot);
   expect(check(fleet())).toMatchObject({ unchanged: true, steps: [{ kind: "stop", guest: "web1", forMs: 0 }] });
-  for (const snapshot of [held(), withOlder("h2")])
-    expect(check(snapshot)).toMatchObject({ unchanged: true, steps: [] });
+  expect(check(held())).toMatchObject({ unchanged: true, steps: [] });
 });
 
 it.each<[string, Partial<KnownStop> | undefined]>([

@@ -90,13 +90,10 @@ it("rechecks a lost host's guests immediately, and fits thousands of obstacles i
   expect(lastFed()?.obstacles).toEqual([]);
 });
 
-it("passes a peer's result to the protocol, and clears it when the peer returns with an older release", () => {
-  const { service, readiness, lastFed, peers } = host();
+it("passes a peer's result to the protocol", () => {
+  const { service, lastFed } = host();
   const obstacles = [{ guest: "web", why: "no bridge" }];
   deliver(service, "h1", { kind: "readiness", obstacles });
   service.onPeerUp("h1");
   expect(lastFed()).toMatchObject({ host: "h1", obstacles });
-  peers[0] = peer("h1");
-  service.onPeerUp("h1");
-  expect([lastFed()?.obstacles, readiness.hasReported("h1")]).toEqual([[], false]);
 });

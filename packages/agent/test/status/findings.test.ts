@@ -155,7 +155,9 @@ describe("findings", () => {
       isHere: true,
       copies: [],
     };
-    const troubles = new Map([["h2", { host: [fleetKeyWarning(isHere) ?? ""], guests: [] }]]);
+    const troubles = new Map([
+      ["h2", { host: [fleetKeyWarning(isHere) ?? ""], hostCodes: ["FLEET_KEY_ALONE"], guests: [] }],
+    ]);
     const [only, ...rest] = findings({ change: { troubles } });
     expect(rest).toEqual([]);
     expect(only).toMatchObject({

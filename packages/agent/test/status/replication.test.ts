@@ -93,7 +93,7 @@ it("doctor warns about guests that share a resource, but not about one guest's d
 });
 
 it("reports suspended I/O, unless only a former owner has it", () => {
-  const h2 = { isInSync: false, summary: "Connecting, UpToDate/DUnknown, I/O suspended" };
+  const h2 = { isInSync: false, isSuspended: true, summary: "Connecting, UpToDate/DUnknown, I/O suspended" };
   expect(findingsOf({ h2 }).map(({ code }) => code)).toContain("REPLICA_SUSPENDED");
   expect(findingsOf({ h2, h3: { role: "primary" } }).map(({ code }) => code)).toEqual(["ONE_REPLICA"]);
 });

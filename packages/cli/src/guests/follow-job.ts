@@ -1,5 +1,5 @@
 import type { JobApi, JobRequest } from "@berth/agent/commands/plan-job";
-import { isWarning } from "@berth/agent/core/legacy-text";
+import { isWarning } from "@berth/agent/core/job-warnings";
 import { isUnderWay, type JobItem, type PushedPolicy, shortId } from "@berth/agent/status/items/job-items";
 import { jobOperation } from "@berth/agent/status/views/operations";
 import { formatDuration } from "@berth/model";

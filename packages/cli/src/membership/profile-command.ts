@@ -117,6 +117,5 @@ async function progress(client: AgentClient, profile: string, sinceId: number): 
 
 const help = `
 No guest pauses. No failover begins during the longer FAILOVER AFTER of the old and the new profile.
-Refused (exit code 6) during a hold, while a voter is unreachable, while a standby keeps guests, or while a host runs
-an older release.
+Refused (exit code 6) during a hold, while a voter is unreachable, or while a standby keeps guests.
 `;

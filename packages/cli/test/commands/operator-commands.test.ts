@@ -61,10 +61,11 @@ it("lists holds like other resources", async () => {
   expect(JSON.parse((await berth("get holds -o json")).stdout)).toMatchObject({ kind: "HoldList", items: [{}, {}] });
 });
 
-it("does not suggest running a new command on a host that is too old for it", async () => {
-  agent.setRemoteOutcome({ kind: "too-old" });
-  const stderr = expect.stringContaining("upgrade Berth on h2");
-  expect(await berth("cordon h2 --anyway")).toMatchObject({ exitCode: 1, stderr });
+it("does not run a command that the agent has rejected", async () => {
+  const result = await berth(`release web1 --yes --operator ${"a".repeat(300)}`);
+  expect(result).toMatchObject({ stderr: expect.stringContaining("operator") });
+  expect(result.exitCode).not.toBe(0);
+  expect(agent.operated).toEqual([]);
 });
 
 it("lists the migrations of reachable hosts, and names the unreachable ones", async () => {

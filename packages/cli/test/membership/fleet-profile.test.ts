@@ -17,10 +17,9 @@ beforeEach(async () => {
 
 const berth = (line: string) => run([...line.split(" "), "--socket", agent.socketPath]);
 
-/** Builds a snapshot of a fleet that supports profile changes. The voters h1, h2 and w are reachable; h3 is not. */
+/** Builds a snapshot of a fleet without watchdogs. The voters h1, h2 and w are reachable; h3 is not. */
 function upgraded(change: Partial<AgentSnapshot> = {}, profile: Profile = profiles.lan): AgentSnapshot {
   return fleetSnapshot({
-    peers: base.peers.map((peer) => ({ ...peer, features: ["profiles"] })),
     watchdogs: new Map(Object.entries({ h1: none, h2: none })),
     claims: { ...base.claims, config: { ...base.claims.config, profile } },
     ...change,
@@ -66,15 +65,12 @@ it("fails if a concurrent change wins", async () => {
 
 const hold = { orders: [{ subject: "fleet", serial: 1, remainingMs: 60_000 }], isSettled: true } as const;
 const observers = { ...base.members, members: base.members.members.map((m) => ({ ...m, role: "observer" as const })) };
-const { watchdogs: _, ...oldAgent } = upgraded();
 
 it.each<[string, AgentSnapshot, number, string]>([
   ["slow", upgraded(), 64, "is one of fast, lan"],
   ["fast", upgraded({ members: observers }), 5, "h1 is an observer"],
   ["fast", upgraded({ claims: { ...base.claims, holds: hold } }), 6, "the fleet is held"],
   ["fast", upgraded({ peers: allIn("down") }), 6, "unreachable: h2, w"],
-  ["fast", upgraded({ peers: base.peers }), 6, "the agent on h2, w runs a release"],
-  ["fast", oldAgent, 6, "the agent on h1 runs a release"],
   ["standard", upgraded(), 6, "h1 has none; h2 has none; the device of h3 is unknown"],
   ["standard", withDevices({ h1: fed, h2: fed, h3: { state: "failed" } }), 6, "the device of h3 does not work"],
   ["standard", withDevices({ h1: fed, h2: fed, h3: { ...fed, timeoutMs: 30_000 } }), 6, "the device of h3 waits 30 s"],

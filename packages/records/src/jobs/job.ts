@@ -87,9 +87,9 @@ export interface Job extends JobBallot {
   readonly hasBegun: boolean;
   /** The only host that can reach the job's files. */
   readonly boundTo?: HostId | undefined;
-  /** The agent run that has this turn, if the job needs a lease. Release 0.4.0 drops this field. */
+  /** The agent run that has this turn, if the job needs a lease. */
   readonly run?: AgentRunId | undefined;
-  /** Set if the current step has begun on the guest's owner. Release 0.4.0 drops this field. */
+  /** Set if the current step has begun on the guest's owner. */
   readonly beganUnder?: SeenClaim | undefined;
   /** Only in a job that an earlier release has stored: the host of release 0.3.0 that performed its tasks. */
   readonly taskHost?: HostId | undefined;

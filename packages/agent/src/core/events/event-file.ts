@@ -157,7 +157,15 @@ function eventOf(text: string | undefined): StoredEvent | undefined {
   const value = JSON.parse(text) as Partial<StoredEvent>;
   const { id, life, at, level, code } = value;
   const isValid = [id, life].every(Number.isInteger) && [at, level, code].every((field) => typeof field === "string");
-  return isValid ? (value as StoredEvent) : undefined;
+  return isValid ? withFieldsOfText(value as StoredEvent) : undefined;
+}
+
+/** Early releases stored a claim's epoch and a job's command only in the text. These patterns are their formats. */
+function withFieldsOfText(event: StoredEvent): StoredEvent {
+  const { code, text = "" } = event;
+  const epoch = code === "CLAIMED" ? / claimed, epoch (\d+)$/.exec(text)?.[1] : undefined;
+  const command = code === "JOB" ? /\bjob \w+, `berth (.*?)`/.exec(text)?.[1] : undefined;
+  return { ...(epoch && { epoch: Number(epoch) }), ...(command && { command }), ...event };
 }
 
 function readTail(path: string, bytesMax: number = tailBytes): string {

@@ -43,7 +43,7 @@ const stepSchema = z.object({
   edit: guestEditSchema.optional(),
   /** The hosts that were unreachable when a deletion was accepted, and for which it does not wait. */
   without: z.array(text).readonly().optional(),
-  /** The host that is to ask the running guest again for a change that policy already has. Release 0.4.0 drops it. */
+  /** The host that is to ask the running guest again for a change that policy already has. */
   repeatsOn: text.optional(),
   /** The stop is refused if the guest has a process, and so only keeps it from starting. */
   onlyIfOff: z.boolean().optional(),
@@ -74,7 +74,6 @@ export const jobSchema = ballotSchema.extend({
   boundTo: text.optional(),
   run: runSchema.optional(),
   beganUnder: z.object({ host: text, inc: count, epoch: count }).optional(),
-  /** Release 0.4.0 drops this field, and then waits for a quorum. */
   withoutQuorum: z.boolean().optional(),
   waitsFor: text.optional(),
   failure: failureSchema.optional(),
@@ -89,7 +88,6 @@ export const entrySchema = z.object({ job: jobSchema, promised: ballotSchema });
 export const progressSchema = z.object({
   fraction: z.number().optional(),
   left: text.optional(),
-  /** Release 0.4.0 sends neither of these. */
   activity: text.optional(),
   secondsLeft: z.number().optional(),
 });

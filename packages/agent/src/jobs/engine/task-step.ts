@@ -11,7 +11,7 @@ import type {
 } from "../../commands/shared/task-context.ts";
 import { taskRowOf } from "../../commands/task-table.ts";
 import { hasVolumes } from "../../commands/volumes/volume-guest.ts";
-import { encodeWarning } from "../../core/legacy-text.ts";
+import { encodeWarning } from "../../core/job-warnings.ts";
 import type { GuestTask } from "../../guests/guest-calls.ts";
 import { refusal } from "../../operations/host-checks.ts";
 import type { JobTurn, StepHandler } from "./job-turn.ts";

@@ -1,6 +1,5 @@
 /** Tells planned work from faults, and names a timeline after what caused it. */
 import { isFirstEpoch } from "@berth/claims";
-import { legacyClaimEpoch, legacyJobCommand } from "../../core/legacy-text.ts";
 import { listed, verb } from "../findings/finding.ts";
 import type { IncidentItem } from "../items/site-items.ts";
 import type { EventItem } from "../items/status-items.ts";
@@ -41,11 +40,10 @@ export function interpreted(entries: readonly TimelineEntry[]): readonly Timelin
     ({ code, guest, host, by }) => `${code} ${guest ?? host ?? by}`,
   );
   return entries.map((entry): TimelineEntry => {
-    const { code, level, guest, host, ms, text = "", epoch } = entry;
+    const { code, level, guest, host, ms, epoch } = entry;
     const follows = (other: string, withinMs: number) =>
       index.get(`${other} ${guest ?? host}`)?.some((each) => each.ms > ms - sameStepMs && each.ms < ms + withinMs);
-    if (code === "CLAIMED" && isFirstEpoch(epoch ?? legacyClaimEpoch(text) ?? 0))
-      return { ...entry, code: "first-claim" };
+    if (code === "CLAIMED" && isFirstEpoch(epoch ?? 0)) return { ...entry, code: "first-claim" };
     if (code === "CLAIMED" && follows("MOVED", sameStepMs)) return { ...entry, code: "MOVED" };
     if (code !== "PEER_DOWN") return entry;
     const isRestart =
@@ -72,9 +70,7 @@ export function causeOf(
   if (fault !== undefined) return { cause: "fault", main: mainStep };
   const maintained = names("MAINTENANCE", ({ host }) => host);
   if (maintained.length > 0) return { cause: "maintenance", main: `Maintenance of ${listed(maintained)}` };
-  const jobs = names("JOB", ({ command, text = "" }) => command ?? legacyJobCommand(text)).map(
-    (command) => `berth ${command}`,
-  );
+  const jobs = names("JOB", ({ command }) => command).map((command) => `berth ${command}`);
   if (jobs.length > 0) return { cause: "job", main: `${verb(jobs, "Job", "Jobs")}: ${listed(jobs, 1)}` };
   if (byCode.has("SHUTDOWN_ENDS")) return { cause: "shutdown", main: "End of the fleet's shutdown" };
   const stopped = names("agent-stopped", ({ host }) => host);

@@ -22,7 +22,7 @@ export interface GuestItem {
   readonly condition_reason?: string;
   /** Set if the guest agent has stopped answering, although the guest still uses its disks or its network. */
   readonly agent_silent?: true;
-  /** The guest's IP addresses, as far as its host knows them. Absent from older releases. */
+  /** The guest's IP addresses, as far as its host knows them. */
   readonly addresses?: readonly string[];
   readonly dead_uplink?: string;
   /** When the guest's own hold ends. */
@@ -65,7 +65,7 @@ export interface Failover {
   /** The elements of the definition that no readiness check examines. They block nothing. */
   readonly unchecked?: readonly string[];
   readonly ready: readonly string[];
-  /** Hosts that have not reported their readiness, such as those of older releases. Placement counts them as ready. */
+  /** Hosts that have not reported their readiness. Placement counts them as ready. */
   readonly unknown: readonly string[];
   /** Hosts that would not claim the guest. `unknown` is set if the host's check got no response. */
   readonly obstacles: readonly {

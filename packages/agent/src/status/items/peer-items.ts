@@ -50,7 +50,7 @@ export interface PortFaultItem {
   readonly from: string;
   readonly purpose: "peers" | "lease" | "join" | "migration";
   readonly port: number;
-  /** A `PortFaultCode`. Absent if an older release diagnosed the fault. */
+  /** A `PortFaultCode`. */
   readonly code?: string | undefined;
   /** False if a cause other than a firewall is equally likely. */
   readonly firewall: boolean;

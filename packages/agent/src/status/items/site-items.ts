@@ -24,8 +24,7 @@ export interface MaintenanceItem extends Omit<MaintenanceSlot, "dueAtMs"> {
 
 export interface IncidentItem {
   readonly title: string;
-  /** Absent from releases up to 0.3.0. */
-  readonly cause?: "failover" | "fault" | "maintenance" | "job" | "shutdown" | "routine";
+  readonly cause: "failover" | "fault" | "maintenance" | "job" | "shutdown" | "routine";
   readonly start: string;
   readonly end: string;
   readonly guests_moved: number;
@@ -57,13 +56,13 @@ export interface VolumeItem {
   readonly name: string;
   /** The guest whose state record names the volume. */
   readonly guest: string | null;
-  /** The fleet that has created it. An agent of release 0.4.0 sends none. */
+  /** The fleet that has created it. */
   readonly owner?: "this-fleet" | "other-fleet" | "unknown";
   /** The guest that the volume's mark names. A volume of release 0.4.0 names none. */
   readonly created_for?: string | null;
 }
 
-/** The fields of the status. Each is absent if it does not apply, and from older releases. */
+/** The fields of the status. Each is absent if it does not apply. */
 export interface SiteStatus {
   readonly shutdown?: ShutdownItem;
   /** The voters that have powered off although the quorum needed them. */

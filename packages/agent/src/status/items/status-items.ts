@@ -62,7 +62,7 @@ export interface EventItem {
   readonly text: string;
   readonly guest?: string;
   readonly host?: string;
-  /** `CLAIMED`: the epoch of the new claim. Absent from the events of older releases, as is `command`. */
+  /** `CLAIMED`: the epoch of the new claim. */
   readonly epoch?: number;
   /** `JOB`: the job's command, as typed after `berth`. */
   readonly command?: string;
@@ -76,7 +76,7 @@ export interface PolicyFinding {
   readonly code: string;
   readonly message: string;
   readonly place: string;
-  /** The guest and the disk that a finding about storage concerns. Absent from older releases. */
+  /** The guest and the disk that a finding about storage concerns. */
   readonly guest?: string;
   readonly disk?: string;
 }
@@ -104,7 +104,7 @@ export interface FindingItem {
   readonly headline: string;
   readonly lines: readonly string[];
   readonly what_to_do: string;
-  /** The page and anchor in the manual that explain the finding. Absent from releases up to 0.2.0+500fbbe. */
+  /** The page and anchor in the manual that explain the finding. */
   readonly manual?: string;
   /** A suggested first command. It changes nothing, or at least loses nothing. */
   readonly command?: string;
@@ -145,7 +145,7 @@ export interface StatusItem extends SiteStatus {
     readonly voters_needed: number;
     readonly voters_total: number;
     readonly voters?: readonly string[];
-    /** The voters that answer this host's ballots slowly. Absent if there are none, and from older releases. */
+    /** The voters that answer this host's ballots slowly. Absent if there are none. */
     readonly slow_voters?: readonly { readonly host: string; readonly answer_seconds: number }[];
     readonly config_number: number;
     readonly profile: string;
@@ -165,13 +165,13 @@ export interface StatusItem extends SiteStatus {
   readonly promises: Readonly<Record<string, number>> | null;
   readonly pass_age_seconds: number | null;
   readonly not_kept: readonly { readonly name: string; readonly outcome: string; readonly reason: string }[];
-  /** The promises that other reachable hosts did not keep. Absent from older releases. */
+  /** The promises that other reachable hosts did not keep. */
   readonly not_kept_elsewhere?: readonly (StatusItem["not_kept"][number] & { readonly host: string })[];
   /** Absent if no guest has a mirrored disk. */
   readonly replication?: readonly ReplicationItem[];
   /** Disks that running guests get once no other guest can write to them. Absent if there are none. */
   readonly awaited_disks?: readonly Readonly<Record<"name" | "host" | "what" | "why", string>>[];
-  /** Disks that policy no longer describes. Absent from older releases. */
+  /** Disks that policy no longer describes. */
   readonly drifted?: readonly Readonly<Record<"name" | "host" | "what" | "remedy", string>>[];
   readonly guests: {
     readonly by_phase: Readonly<Record<string, number>>;
@@ -226,14 +226,12 @@ export interface StatusItem extends SiteStatus {
   readonly unheard: readonly Unreachable[];
   /** The health conditions that reachable hosts report, including this one. */
   readonly troubles: readonly { readonly host: string; readonly text: string; readonly code?: string | undefined }[];
-  /** Absent from older releases. */
   readonly network?: PeerNetworkItem;
-  /** Absent from older releases. */
   readonly survival?: SurvivalItem;
-  /** The findings, most urgent first. Absent from older releases. */
-  readonly findings?: readonly FindingItem[];
+  /** The findings, most urgent first. */
+  readonly findings: readonly FindingItem[];
   /** The jobs that are unfinished or have failed, if there are any. */
   readonly jobs?: readonly JobItem[];
-  /** The long operations that are in progress or have failed, if there are any. Absent from older releases. */
+  /** The long operations that are in progress or have failed, if there are any. */
   readonly operations?: readonly OperationItem[];
 }

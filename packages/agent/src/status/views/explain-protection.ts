@@ -49,7 +49,7 @@ function pinSteps(context: ExplainContext): ExplainStep[] {
   const help =
     pinAwaits === "setting"
       ? "on_isolated=run_if_pinned would keep it running"
-      : `its pin waits for ${pinAwaits.join(", ")} to run release 0.4.0 or later`;
+      : `its pin waits for ${pinAwaits.join(", ")} to report a supported release`;
   return step("yes", `it cannot fail over, but still pauses with its host's lease; ${help}`);
 }
 
