@@ -35,11 +35,11 @@ export function recordedOperations(snapshot: () => AgentSnapshot, stateDir: stri
         handle: (event) => event.kind === "operator" && operated.push(event.command),
         stored: async () => true,
       },
+      rpc: { call: async (host, call, body) => migration.handle(host, call, body) as never, register: () => {} },
       moves: {
-        rpc: { call: async (host, call, body) => migration.handle(host, call, body) as never, register: () => {} },
         departures: {
           requests: {
-            start: (body) => void migration.handle(snapshot().self, "start", body),
+            start: (body) => void migration.handle(snapshot().self, "startMoves", body),
             cancel: noMigration,
             cancelDrain: () => {},
           },

@@ -77,13 +77,12 @@ export type AgentNotice =
   | { readonly kind: "members-number"; readonly number: number }
   /** Requests an update of the sender's entry in the member list. A new `disk` makes the sender a different voter. */
   | { readonly kind: "self"; readonly disk: VoterId; readonly addresses: readonly string[] }
-  /** A remote command. `operator` is the user name as reported by the sender. */
-  | { readonly kind: "order"; readonly id: string; readonly command: RemoteCommand; readonly operator: string }
-  /** The response to a remote command. Without `refusal` the command was accepted, though it may not have finished. */
-  | { readonly kind: "order-answer"; readonly id: string; readonly refusal?: string }
-  /** A live migration request. The agent's `migration/calls.ts` has the schemas of the bodies. */
+  /** Any call but the console's. The agent's `daemon/agent-calls.ts` has the schemas of the bodies. */
   | { readonly kind: "job-call"; readonly id: string; readonly call: string; readonly body: unknown }
   | { readonly kind: "job-answer"; readonly id: string; readonly body: unknown; readonly failure?: unknown }
+  // @until 0.7.0: release 0.5.0 has the next four kinds for remote commands, migrations and queries about guests.
+  | { readonly kind: "order"; readonly id: string; readonly command: RemoteCommand; readonly operator: string }
+  | { readonly kind: "order-answer"; readonly id: string; readonly refusal?: string }
   | { readonly kind: "move-call"; readonly id: string; readonly call: string; readonly body: unknown }
   | {
       readonly kind: "move-answer";

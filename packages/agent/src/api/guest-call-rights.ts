@@ -1,5 +1,4 @@
-import type { GuestCall, GuestTask } from "../guests/guest-calls.ts";
-import type { CallRequest } from "../migration/calls.ts";
+import type { GuestCall, GuestRequest, GuestTask } from "../guests/guest-calls.ts";
 
 /** As for the commands that use these tasks, access to the socket is enough. */
 const operatorTasks: readonly GuestTask["kind"][] = ["create-snapshot", "revert-snapshot", "delete-snapshot"];
@@ -9,7 +8,7 @@ const forTask = ({ task: { kind } }: { readonly task: GuestTask }) =>
 const opensPath = "this call opens a path as root";
 const none = () => undefined;
 
-const reasons: { readonly [Call in GuestCall]: (request: CallRequest<Call>) => string | undefined } = {
+const reasons: { readonly [Call in GuestCall]: (request: GuestRequest<Call>) => string | undefined } = {
   planTask: forTask,
   snapshots: none,
   exportGuest: none,
@@ -20,6 +19,6 @@ const reasons: { readonly [Call in GuestCall]: (request: CallRequest<Call>) => s
 };
 
 /** Returns why a client of the API needs root's token for the call, or undefined if it does not. */
-export function whyRootOnly<Call extends GuestCall>(call: Call, request: CallRequest<Call>): string | undefined {
+export function whyRootOnly<Call extends GuestCall>(call: Call, request: GuestRequest<Call>): string | undefined {
   return reasons[call](request);
 }

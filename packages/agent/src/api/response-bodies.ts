@@ -9,7 +9,7 @@ import type { MemberDocument } from "@berth/p2p/member-document";
 import type { PeerFenceResponse } from "@berth/records/replicas/replica-keeper";
 import type { JobPlan } from "../commands/job-plan.ts";
 import type { Attachment, ConsoleReply } from "../guests/console/console-calls.ts";
-import type { GuestCall, GuestDetails, Hardware, SnapshotItem } from "../guests/guest-calls.ts";
+import type { GuestCall, GuestDetails, GuestResponse, Hardware, SnapshotItem } from "../guests/guest-calls.ts";
 import type { CallResponse, MoveItem, MovePlan } from "../migration/calls.ts";
 import type { Plan } from "../operations/check-request.ts";
 import type { Command } from "../operations/command-table.ts";
@@ -71,7 +71,7 @@ export interface ResponseBodies {
   ConsoleOutput: ConsoleReply<"read">;
   ConsoleWriteResult: ConsoleReply<"write">;
   /** The host's response. Its shape depends on the request's `call`. */
-  GuestCallResult: CallResponse<GuestCall>;
+  GuestCallResult: GuestResponse<GuestCall>;
   PoolCheckList: { readonly items: readonly PoolCheck[] };
   SettingResult: {
     /** The hosts that have not confirmed the setting yet. */

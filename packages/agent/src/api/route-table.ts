@@ -235,7 +235,7 @@ export const routes: readonly Route[] = [
     },
   ),
   moveRoute("plan", "how and where the owner would move a guest", "MovePlan", queryMoves("plan")),
-  moveRoute("list", "the host's current and recent migrations", "MoveList", queryMoves("list")),
+  moveRoute("list", "the host's current and recent migrations", "MoveList", queryMoves("listMoves")),
   moveCommand("start", "move", "starts migrations from the host"),
   moveCommand("cancel", "cancel-move", "cancels a migration"),
   ...consoleRoutes,
@@ -413,7 +413,7 @@ function moveRoute<Of extends Body>(call: OperatorCall, summary: string, body: O
   return { ...post<object, Of>(path, summary, { 200: body }, operatorCalls[call][0], handle), invalidStatus: 409 };
 }
 
-function queryMoves<Call extends "plan" | "list">(call: Call) {
+function queryMoves<Call extends "plan" | "listMoves">(call: Call) {
   return ({ agent, name: host }: RouteContext, body: object) => {
     authoriseCallTo(host, agent.rollout?.() ?? agent.snapshot());
     if (agent.moves === undefined)

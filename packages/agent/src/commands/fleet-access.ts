@@ -1,7 +1,6 @@
 import type { GuestId, HostId } from "@berth/claims";
-import type { GuestCall } from "../guests/guest-calls.ts";
-import type { InspectionCall } from "../guests/inspection-calls.ts";
-import type { CallRequest, CallResponse } from "../migration/calls.ts";
+import type { GuestCall, GuestRequest, GuestResponse } from "../guests/guest-calls.ts";
+import type { InspectionCall, InspectionRequest, InspectionResponse } from "../guests/inspection-calls.ts";
 import type { OperationRequest, Plan } from "../operations/check-request.ts";
 import type { DetailsItem } from "../operations/fleet-details.ts";
 import type { PolicySigning } from "../operations/policy-signing.ts";
@@ -24,13 +23,17 @@ export interface FleetAccess {
   guests(): Promise<readonly GuestItem[]>;
   claims(): Promise<readonly ClaimItem[]>;
   details(guest: GuestId): Promise<readonly DetailsItem[]>;
-  guestCall<Name extends GuestCall>(host: HostId, call: Name, request: CallRequest<Name>): Promise<CallResponse<Name>>;
+  guestCall<Name extends GuestCall>(
+    host: HostId,
+    call: Name,
+    request: GuestRequest<Name>,
+  ): Promise<GuestResponse<Name>>;
   /** Rejects if the host cannot be asked. */
   inspect<Name extends InspectionCall>(
     host: HostId,
     call: Name,
-    request: CallRequest<Name>,
-  ): Promise<CallResponse<Name>>;
+    request: InspectionRequest<Name>,
+  ): Promise<InspectionResponse<Name>>;
   operate(request: OperationRequest): Promise<Plan>;
   signPolicy: PolicySigning["request"];
 }

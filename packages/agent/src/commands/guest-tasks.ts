@@ -7,9 +7,9 @@ import { isFound } from "@berth/records/disks";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { readHypervisor } from "../converge/import-guests.ts";
 import { definedXml, firstDefinition } from "../guests/definitions/next-definition.ts";
+import type { GuestRequest, GuestResponse } from "../guests/guest-calls.ts";
 import { type GuestCall, guestCalls, type SnapshotItem } from "../guests/guest-calls.ts";
 import { LocalDetails } from "../guests/guest-details.ts";
-import type { CallRequest, CallResponse } from "../migration/calls.ts";
 import { keptDisks } from "./delete/kept-disks.ts";
 import { localImageUsers } from "./shared/image-users.ts";
 import { guestHosts, inspect, openImages, redefine, refusal, type TaskDependencies } from "./shared/task-context.ts";
@@ -32,7 +32,7 @@ export class GuestTasks {
         authorizeTasks(deps, from);
         return serve(request, from);
       };
-    deps.moves.rpc.register({
+    deps.rpc.register({
       planTask: authorized(({ guest, task }) =>
         taskRowOf(task).plan({ deps, guest, jobId: randomUUID() }, task, (plan) => guestCalls.planTask[1].parse(plan)),
       ),
@@ -50,8 +50,8 @@ export class GuestTasks {
     });
   }
 
-  call<Name extends GuestCall>(host: HostId, call: Name, request: CallRequest<Name>): Promise<CallResponse<Name>> {
-    return this.#deps.moves.rpc.call(host, call, request);
+  call<Name extends GuestCall>(host: HostId, call: Name, request: GuestRequest<Name>): Promise<GuestResponse<Name>> {
+    return this.#deps.rpc.call(host, call, request);
   }
 
   /** A task may have changed the size of an image. */
@@ -59,7 +59,7 @@ export class GuestTasks {
     this.#details.forgetSizes();
   }
 
-  async #snapshots(guest: GuestId): Promise<CallResponse<"snapshots">> {
+  async #snapshots(guest: GuestId): Promise<GuestResponse<"snapshots">> {
     await redefine(this.#deps, guest);
     if (firstDefinition(this.#deps, guest) && (await definedXml(this.#deps, guest)) === undefined) return { items: [] };
     await using images = await openImages(this.#deps, guest);
@@ -83,7 +83,7 @@ export class GuestTasks {
     return { items: await Promise.all(items) };
   }
 
-  async #export(guest: GuestId): Promise<CallResponse<"exportGuest">> {
+  async #export(guest: GuestId): Promise<GuestResponse<"exportGuest">> {
     await redefine(this.#deps, guest);
     const hypervisor = await this.#deps.hypervisors.of(guest);
     const reader = {
@@ -101,7 +101,7 @@ export class GuestTasks {
     return { ...(await readHypervisor(reader, observed, ({ name }) => name === guest)), hostClass };
   }
 
-  async #has({ kind, name }: CallRequest<"hostHas">): Promise<boolean> {
+  async #has({ kind, name }: GuestRequest<"hostHas">): Promise<boolean> {
     const { domains, config } = this.#deps;
     if (kind === "network")
       return domains.observation?.what.networks.some((each) => each.name === name && each.active) === true;

@@ -24,7 +24,7 @@ export function serveInspections(deps: InspectionDependencies): void {
     const hypervisor = await deps.hypervisors.connections.get(deps.hypervisors.connections.uriOf("kvm"));
     return (await hypervisor.networkXml([name], "inactive")).texts.get(name);
   });
-  deps.moves.rpc.register({
+  deps.rpc.register({
     inspectImage(from, request) {
       authorizeTasks(deps, from);
       return inspectImage(request, verifyMs);

@@ -1,71 +1,58 @@
 /** Calls between agents, sent as notices. No call is retried, so one without a response may have been executed. */
 import type { HostId } from "@berth/claims";
 import type { AgentNotice, NoticeChannel } from "@berth/p2p/agent-notice";
-import { type RequestOptions, type RequestOutcome, Requests } from "@berth/p2p/requests";
+import type { PeerNetwork } from "@berth/p2p/peer-network";
+import { type RequestOutcome, Requests } from "@berth/p2p/requests";
 import { AgentError } from "@berth/runtime/agent-error";
-import type { z } from "zod";
+import type { CallOptions, CallTable, RequestOf, ResponseOf } from "./call-table.ts";
+import { lastingPeerDowns } from "./lost-peers.ts";
 import type { NoticeHandlers, NoticeOf } from "./service.ts";
 
-/** The request and response schemas of each call, by name. */
-type Schemas = Readonly<Record<string, readonly [request: z.ZodType, response: z.ZodType]>>;
-type Kind = Extract<AgentNotice, { readonly id: string }>["kind"];
-type Payload<Of extends Kind> = Omit<NoticeOf<Of>, "kind" | "id">;
+export type RpcNetwork = Pick<NoticeChannel, "sendNotice"> & Pick<PeerNetwork, "self" | "onPeerDown" | "onPeerUp">;
+type ResponseKind = "job-answer" | "console-answer";
 type Awaitable<T> = T | Promise<T>;
 
-export type RpcHandlers<Calls extends Schemas> = {
-  readonly [Name in keyof Calls]: (
-    from: HostId,
-    request: z.infer<Calls[Name][0]>,
-  ) => Awaitable<z.infer<Calls[Name][1]>>;
+export type RpcHandlers<Calls extends CallTable> = {
+  readonly [Name in keyof Calls]: (from: HostId, request: RequestOf<Calls[Name]>) => Awaitable<ResponseOf<Calls[Name]>>;
 };
 
-/** A family of calls. Each has its own notices and error codes, which older releases depend on. */
-export interface RpcProtocol<Calls extends Schemas, Request extends Kind, Response extends Kind> {
-  readonly calls: Calls;
-  readonly notices: readonly [Request, Response];
-  options(call: keyof Calls): Omit<RequestOptions, "signal">;
-  /** Converts a request notice that has no `call` and `body` fields. */
-  readonly codec?: {
-    encode(body: z.infer<Calls[keyof Calls][0]>): Payload<Request>;
-    decode(notice: NoticeOf<Request>): { readonly call: keyof Calls & string; readonly body: unknown };
-  };
-  encodeResponse(body: z.infer<Calls[keyof Calls][1]>): Payload<Response>;
-  /** If absent, a handler's error is a bug, and ends the agent. */
-  encodeError?(error: unknown): Payload<Response>;
+/** What a service needs in order to send and serve its part of the calls. */
+export type Caller<Calls extends CallTable> = Pick<Rpc<Calls>, "call" | "register">;
+
+export interface RpcProtocol<Response extends ResponseKind> {
+  readonly notices: readonly [request: "job-call" | "console-call", response: Response];
+  encodeError(error: unknown): NoticeOf<Response>["failure"];
   /** Returns the response's body, or throws the caller's error. */
-  decodeOutcome(outcome: RequestOutcome<NoticeOf<Response>>, host: HostId): unknown;
+  decodeOutcome(outcome: RequestOutcome<NoticeOf<Response>>, host: HostId, options: CallOptions): unknown;
   /** The error for a body that fails its schema. @default OPERATION_INVALID, naming the first invalid field */
   invalid?(part: "request" | "response", call: string, sender: HostId): AgentError;
   /** Wraps the validation and handling of each call, local ones included. */
-  intercept?(from: HostId, call: string, serve: () => Promise<unknown>): Promise<unknown>;
+  intercept(from: HostId, call: string, serve: () => Promise<unknown>): Promise<unknown>;
 }
 
-export class Rpc<Calls extends Schemas, Request extends Kind, Response extends Kind> {
-  readonly handlers: NoticeHandlers;
-  readonly #self: HostId;
-  readonly #channel: Pick<NoticeChannel, "sendNotice">;
-  readonly #protocol: RpcProtocol<Calls, Request, Response>;
+export class Rpc<Calls extends CallTable, Response extends ResponseKind = "job-answer"> {
+  handlers: NoticeHandlers;
+  readonly #network: RpcNetwork;
+  readonly #calls: Calls;
+  readonly #protocol: RpcProtocol<Response>;
   readonly #requests: Requests<{ readonly id: string }>;
+  readonly #requestsOutlastingStop: Requests<{ readonly id: string }>;
   readonly #callHandlers: Partial<RpcHandlers<Calls>> = Object.create(null);
 
-  constructor(
-    self: HostId,
-    channel: Pick<NoticeChannel, "sendNotice">,
-    protocol: RpcProtocol<Calls, Request, Response>,
-  ) {
+  constructor(network: RpcNetwork, calls: Calls, protocol: RpcProtocol<Response>) {
     const [request, response] = protocol.notices;
-    this.#self = self;
-    this.#channel = channel;
+    this.#network = network;
+    this.#calls = calls;
     this.#protocol = protocol;
-    this.#requests = new Requests(channel);
+    this.#requests = new Requests(network);
+    this.#requestsOutlastingStop = new Requests(network);
     this.handlers = {
       [request]: (from: HostId, notice: never) => void this.#respond(from, notice),
-      [response]: (from: HostId, notice: never) => this.#requests.receive(from, notice),
+      [response]: (from: HostId, notice: never) => {
+        this.#requests.receive(from, notice);
+        this.#requestsOutlastingStop.receive(from, notice);
+      },
     };
-  }
-
-  get pending(): number {
-    return this.#requests.pending;
   }
 
   /** Services register their calls when they are constructed, before any notice arrives. */
@@ -77,12 +64,21 @@ export class Rpc<Calls extends Schemas, Request extends Kind, Response extends K
   async call<Name extends keyof Calls & string>(
     host: HostId,
     call: Name,
-    body: z.infer<Calls[Name][0]>,
+    body: RequestOf<Calls[Name]>,
     signal?: AbortSignal,
-  ): Promise<z.infer<Calls[Name][1]>> {
+  ): Promise<ResponseOf<Calls[Name]>> {
     signal?.throwIfAborted();
-    const response = await (host === this.#self ? this.#serve(host, call, body) : this.#send(host, call, body, signal));
+    const isLocal = host === this.#network.self;
+    const response = await (isLocal ? this.serve(host, call, body) : this.#send(host, call, body, signal));
     return this.#parse("response", call, host, response);
+  }
+
+  serve(from: HostId, call: string, body: unknown): Promise<unknown> {
+    return this.#protocol.intercept(from, call, async () => {
+      const handler = this.#callHandlers[call];
+      if (handler === undefined) throw unknownCall(call);
+      return handler(from, this.#parse("request", call, from, body));
+    });
   }
 
   stop(): void {
@@ -90,38 +86,36 @@ export class Rpc<Calls extends Schemas, Request extends Kind, Response extends K
   }
 
   async #send(host: HostId, call: string, body: unknown, signal: AbortSignal | undefined): Promise<unknown> {
-    const { notices, codec, options, decodeOutcome } = this.#protocol;
-    const payload = codec?.encode(body as never) ?? { call, body };
-    const notice = (id: string) => ({ kind: notices[0], id, ...payload }) as AgentNotice;
-    const outcome = await this.#requests.send(host, notice, { ...options(call), signal });
+    const { notices, decodeOutcome } = this.#protocol;
+    const [, , options] = this.#calls[call] as CallTable[string];
+    const { timeoutMs, endsIfPeer, outlastsStop } = options;
+    const endOnPeerDown = endsIfPeer && (endsIfPeer === "lost" ? lastingPeerDowns(this.#network) : this.#network);
+    const requests = outlastsStop ? this.#requestsOutlastingStop : this.#requests;
+    const notice = (id: string) => ({ kind: notices[0], id, call, body }) as AgentNotice;
+    const outcome = await requests.send(host, notice, { timeoutMs, endOnPeerDown, signal });
     if (outcome.kind === "unanswered") signal?.throwIfAborted();
-    return decodeOutcome(outcome as RequestOutcome<NoticeOf<Response>>, host);
+    return decodeOutcome(outcome as RequestOutcome<NoticeOf<Response>>, host, options);
   }
 
-  async #respond(from: HostId, notice: { id: string; call: string; body: unknown }): Promise<void> {
-    const { notices, codec, encodeResponse, encodeError } = this.#protocol;
-    const { call, body } = codec?.decode(notice as never) ?? notice;
-    const payload = await this.#serve(from, call, body).then((result) => encodeResponse(result as never), encodeError);
-    this.#channel.sendNotice(from, { kind: notices[1], id: notice.id, ...payload } as AgentNotice);
+  async #respond(from: HostId, { id, call, body }: NoticeOf<"job-call">): Promise<void> {
+    const { notices, encodeError } = this.#protocol;
+    const payload = await this.serve(from, call, body).then(
+      (result) => ({ body: result }),
+      (error: unknown) => ({ body: null, failure: encodeError(error) }),
+    );
+    this.#network.sendNotice(from, { kind: notices[1], id, ...payload } as AgentNotice);
   }
 
-  #serve(from: HostId, call: string, body: unknown): Promise<unknown> {
-    const serve = async () => {
-      const handler = this.#callHandlers[call];
-      if (handler === undefined)
-        throw new AgentError("NOT_FOUND", `its release does not support "${call}"`, { condition: "CALL_UNKNOWN" });
-      return handler(from, this.#parse("request", call, from, body));
-    };
-    return this.#protocol.intercept?.(from, call, serve) ?? serve();
-  }
-
-  #parse<Body>(part: "request" | "response", call: keyof Calls & string, sender: HostId, body: unknown): Body {
-    const { calls, invalid } = this.#protocol;
-    const [request, response] = calls[call] as Schemas[string];
+  #parse<Body>(part: "request" | "response", call: string, sender: HostId, body: unknown): Body {
+    const [request, response] = this.#calls[call] as CallTable[string];
     const result = (part === "request" ? request : response).safeParse(body);
     if (result.success) return result.data as Body;
     const [issue] = result.error.issues;
     const message = `${issue?.path.join(".") || "the message"}: ${issue?.message}`;
-    throw invalid?.(part, call, sender) ?? new AgentError("OPERATION_INVALID", message);
+    throw this.#protocol.invalid?.(part, call, sender) ?? new AgentError("OPERATION_INVALID", message);
   }
+}
+
+export function unknownCall(call: string): AgentError {
+  return new AgentError("NOT_FOUND", `its release does not support "${call}"`, { condition: "CALL_UNKNOWN" });
 }

@@ -31,6 +31,7 @@ import type { HostContext, HostEvents } from "../core/host-context.ts";
 import { LeaseWorker } from "../core/lease/lease-worker.ts";
 import { DomainState } from "../core/observed-domains.ts";
 import { Ownership } from "../core/ownership.ts";
+import { createPeerRpc } from "../core/peer-rpc.ts";
 import { ProtocolLoop } from "../core/protocol-loop.ts";
 import { taskOf } from "../core/tasks.ts";
 import { Consoles } from "../guests/console/consoles.ts";
@@ -38,7 +39,6 @@ import { HostGuests } from "../guests/host-guests.ts";
 import { HostHypervisors } from "../guests/host-hypervisors.ts";
 import { repairKnownTypes } from "../guests/known-types.ts";
 import { OwnStarts } from "../guests/own-starts.ts";
-import { createJobRpc } from "../jobs/engine/job-rpc.ts";
 import { createJobServices } from "../jobs/engine/job-services.ts";
 import { MembershipManager } from "../membership/membership-manager.ts";
 import { MigrationService } from "../migration/migration-service.ts";
@@ -87,6 +87,7 @@ import { ReplicationMonitor } from "../storage/replication-monitor.ts";
 import { ScsiFence } from "../storage/scsi-fence.ts";
 import { storageHostOf } from "../storage/storage-host.ts";
 import { StoreProber } from "../storage/store-prober.ts";
+import { agentCalls } from "./agent-calls.ts";
 import { ServiceGroup } from "./service-group.ts";
 import { StandbyBriefing } from "./standby-briefing.ts";
 
@@ -145,7 +146,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   const { policyService, guests, reconciler, recordExchange, recorder, rollout, moves, operations } = services;
   const { lag, health, diskSpace, rollbacks, peerStatus } = services;
   // Policy starts before the guests: it may name hypervisors that the first poll must include.
-  const working = [policyService, guests, reconciler, recordExchange, recorder, rollout, moves, operations];
+  const working = [policyService, guests, reconciler, recordExchange, recorder, rollout, moves];
   const group = new ServiceGroup([
     // A new peer must learn of a rebuild before it gets the policy.
     services.rebuild,
@@ -158,6 +159,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     services.spaceMonitor.replicated,
     services.consoles,
     services.exports,
+    services.rpc,
     ...services.jobs.services,
     backupScheduler,
     backupScheduler.replicated,
@@ -199,6 +201,7 @@ function withState(resources: Resources) {
   const base = {
     ...resources,
     events: new EventEmitter<HostEvents>(),
+    rpc: createPeerRpc(resources.network, agentCalls),
     policy: new PolicyState(),
     domains: new DomainState(),
     ownership: new Ownership(resources.machine, resources.clock),
@@ -246,10 +249,9 @@ function withGuests(base: ReturnType<typeof withFleet>) {
   const diskAccess = new DiskAccess({ ...base, records, storageHost, fencing, scsiFence });
   const imageDigests = new ImageDigests(join(config.stateDir, "image-digests"));
   const metadata = new GuestMetadata({ ...base, hypervisors });
-  const jobRpc = createJobRpc(base.network);
-  const pools = new PoolService({ ...base, hypervisors, records, storageHost, jobRpc });
+  const pools = new PoolService({ ...base, hypervisors, records, storageHost });
   const rebuild = new RebuildService({ ...base, hypervisors, records, recordExchange, pools });
-  const storage = { storageHost, fencing, scsiFence, diskAccess, imageDigests, metadata, jobRpc, pools, rebuild };
+  const storage = { storageHost, fencing, scsiFence, diskAccess, imageDigests, metadata, pools, rebuild };
   const stateful = { ...base, ownStarts, hypervisors, records, recordExchange, ...storage };
   const localStates = new LocalStateService(stateful);
   const startCheck = hostStartCheck({

@@ -2,6 +2,7 @@
 import { guestId as guest } from "@berth/p2p/schemas/common-schema";
 import { folderName } from "@berth/records/backups/catalog";
 import { z } from "zod";
+import { declareCalls, hostCallDefaults, type RequestOf, type ResponseOf } from "../core/call-table.ts";
 
 const text = z.string();
 const amount = z.number().nonnegative();
@@ -154,9 +155,9 @@ const taskPlan = z.object({
 
 const image = z.object({ path, shared: z.boolean(), ids: z.array(text).readonly(), inode: text.exactOptional() });
 
-export const guestCalls = {
-  planTask: [z.object({ guest, task }), taskPlan],
-  snapshots: [z.object({ guest }), z.object({ items: z.array(snapshot) })],
+export const guestCalls = declareCalls(hostCallDefaults, {
+  planTask: [z.object({ guest, task }), taskPlan, { timeoutMs: 55_000 }],
+  snapshots: [z.object({ guest }), z.object({ items: z.array(snapshot) }), { timeoutMs: 20_000 }],
   /** The definitions of a guest and its networks. Empty if the host has no such guest. */
   exportGuest: [
     z.object({ guest }),
@@ -168,13 +169,19 @@ export const guestCalls = {
       /** The class that only this host has. */
       hostClass: text,
     }),
+    { timeoutMs: 20_000 },
   ],
   /** `fresh` bypasses the caches. Guests that the host does not have are left out. */
   guestDetails: [
     z.object({ guests: z.array(guest).max(100), fresh: z.boolean().optional() }),
     z.object({ items: z.array(details) }),
+    { timeoutMs: 20_000 },
   ],
-  hostHas: [z.object({ kind: z.enum(["file", "bridge", "network"]), name: text }), z.object({ has: z.boolean() })],
+  hostHas: [
+    z.object({ kind: z.enum(["file", "bridge", "network"]), name: text }),
+    z.object({ has: z.boolean() }),
+    { timeoutMs: 15_000 },
+  ],
   /**
    * The remaining disks of an earlier guest of this name and, with `isBuilt`, the files that `env_disk` would take.
    * `displaced` has the disks of still earlier guests that a promise with `env_disk` would describe.
@@ -188,15 +195,19 @@ export const guestCalls = {
       hasRecord: z.boolean().optional(),
       displaced: z.array(text).optional(),
     }),
+    { timeoutMs: 30_000 },
   ],
   /** Which guests use these images, apart from `except`. */
   imageUsers: [
     z.object({ except: guest.optional(), images: z.array(image) }),
     z.object({ items: z.array(z.object({ path, guest: text })) }),
+    { timeoutMs: 45_000 },
   ],
-} as const;
+});
 
 export type GuestCall = keyof typeof guestCalls;
+export type GuestRequest<Name extends GuestCall> = RequestOf<(typeof guestCalls)[Name]>;
+export type GuestResponse<Name extends GuestCall> = ResponseOf<(typeof guestCalls)[Name]>;
 export type GuestDetails = z.infer<typeof details>;
 export type Hardware = z.infer<typeof hardware>;
 export type SnapshotItem = z.infer<typeof snapshot>;

@@ -6,11 +6,9 @@
  * guest that an operator paused. `vouched` confirms that disks which libvirt considers local are shared.
  */
 
-import { signRequestSchema } from "@berth/host-policy/rollout/sign-request";
 import { guestId as guest, hostId as host } from "@berth/p2p/schemas/common-schema";
 import { z } from "zod";
-import { guestCalls } from "../guests/guest-calls.ts";
-import { inspectionCalls } from "../guests/inspection-calls.ts";
+import { declareCalls, hostCallDefaults, type RequestOf, type ResponseOf } from "../core/call-table.ts";
 
 const id = z.string().regex(/^[0-9a-f]{32}$/);
 const text = z.string();
@@ -102,7 +100,7 @@ const item = z.object({
   transport,
 });
 
-/** Calls that operators send to a guest's owner. */
+/** Calls that operators send to a guest's owner, by their names in the API. */
 export const operatorCalls = {
   plan: [
     z.object({
@@ -133,15 +131,22 @@ export const operatorCalls = {
   list: [nothing, z.object({ items: z.array(item) })],
 } as const;
 
-export const moveCalls = {
-  /** Without a `policy`, only asks whether the host would sign one. */
-  signPolicy: [
-    z.object({ policy: signRequestSchema.optional() }),
-    z.object({ number: z.int().optional(), refusal: z.string().optional() }),
-  ],
-  ...operatorCalls,
-  ...guestCalls,
-  ...inspectionCalls,
+/** `ifSupported` takes NOT_FOUND to mean that the owner cannot migrate at all, and then restarts its guests. */
+const reservedCodes = ["NOT_FOUND"] as const;
+
+/** How long a paused guest waits for its destination. */
+export const pausedMaxMs = 15_000;
+
+/**
+ * If a call is lost, the migration fails and the guest keeps running. Calls before the transfer end with their peer,
+ * since nothing is lost by that, and so do those after it, since a failover to this host would wait for them. Calls
+ * during the transfer may still succeed after a reconnection, which saves the migration.
+ */
+export const moveCalls = declareCalls(hostCallDefaults, {
+  plan: [...operatorCalls.plan, { timeoutMs: 50_000, reservedCodes }],
+  startMoves: [...operatorCalls.start, { reservedCodes }],
+  cancelMove: [...operatorCalls.cancel, { reservedCodes }],
+  listMoves: [...operatorCalls.list, { reservedCodes }],
   // Calls from the source to the destination.
   examine: [
     z.object({ guest, xml: text.optional(), disks: z.array(disk) }),
@@ -156,24 +161,7 @@ export const moveCalls = {
       /** Whether the host installs the `history` of a `prepare` call. */
       acceptsHistory: z.boolean().optional(),
     }),
-  ],
-  /** Asks the peer to probe the caller's ports, for `berth doctor`. Older releases refuse the call. */
-  probePorts: [
-    z.object({}),
-    z.object({
-      isProbed: z.boolean(),
-      faults: z
-        .array(
-          z.object({
-            purpose: z.enum(["peers", "lease", "join", "migration"]),
-            port: z.number().int(),
-            code,
-            isFirewall: z.boolean(),
-            text: z.string().max(1_000),
-          }),
-        )
-        .max(8),
-    }),
+    { timeoutMs: 20_000, endsIfPeer: "lost" },
   ],
   knock: [z.object({ id }), endpoint],
   /** Sent only to a host whose `examine` response offered the direct transport. */
@@ -196,22 +184,35 @@ export const moveCalls = {
       pending: z.object({ definition: text, tried: z.record(text, text) }).optional(),
     }),
     z.object({ ticket: text, cookie: text, door: endpoint, direct: directEndpoint.optional() }),
+    { timeoutMs: 120_000, endsIfPeer: "lost" },
   ],
-  finish: [z.object({ id, cookie: text, postCopy: z.boolean() }), z.object({ cookie: text })],
+  finish: [
+    z.object({ id, cookie: text, postCopy: z.boolean() }),
+    z.object({ cookie: text }),
+    { timeoutMs: pausedMaxMs },
+  ],
   landed: [z.object({ id }), z.object({ over: z.boolean(), cookie: text.optional() })],
   drop: [z.object({ id }), nothing],
   // Sent after the guest has arrived. Older releases refuse both checkpoint calls.
-  forgetCheckpoints: [z.object({ id, snapshots: z.boolean().optional() }), nothing],
-  defineCheckpoint: [z.object({ id, xml: text, validate: z.boolean() }), z.object({ intact: z.boolean() })],
+  forgetCheckpoints: [
+    z.object({ id, snapshots: z.boolean().optional() }),
+    nothing,
+    { timeoutMs: 30_000, endsIfPeer: "lost" },
+  ],
+  defineCheckpoint: [
+    z.object({ id, xml: text, validate: z.boolean() }),
+    z.object({ intact: z.boolean() }),
+    { timeoutMs: 30_000, endsIfPeer: "lost" },
+  ],
   // Calls from the destination to the source.
   outcome: [z.object({ id }), z.object({ guest: z.enum(["moving", "left", "stayed"]) })],
   follow: [z.object({ id, guest, ticket: text }), nothing],
-} as const;
+});
 
-export type Call = keyof typeof moveCalls;
+type Calls = Omit<typeof moveCalls, OperatorCall> & typeof operatorCalls;
 export type OperatorCall = keyof typeof operatorCalls;
-export type CallRequest<Name extends Call> = z.infer<(typeof moveCalls)[Name][0]>;
-export type CallResponse<Name extends Call> = z.infer<(typeof moveCalls)[Name][1]>;
+export type CallRequest<Name extends keyof Calls> = RequestOf<Calls[Name]>;
+export type CallResponse<Name extends keyof Calls> = ResponseOf<Calls[Name]>;
 
 export type Image = z.infer<typeof image>;
 export type OfferedDisk = z.infer<typeof disk>;

@@ -8,17 +8,19 @@ import type { StartCheck } from "@berth/records/start/start-check";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import type { HostContext } from "../core/host-context.ts";
 import type { ProtocolLoop } from "../core/protocol-loop.ts";
+import type { Caller } from "../core/rpc.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import type { OwnStarts } from "../guests/own-starts.ts";
 import type { DiskAccess } from "../storage/disk-access.ts";
 import type { GuestMetadata } from "../storage/records/guest-metadata.ts";
+import type { moveCalls } from "./calls.ts";
 import type { DiskLedger } from "./disks/disk-ledger.ts";
 import type { FleetLinks } from "./link/fleet-links.ts";
 import type { MigrationList } from "./migration-list.ts";
-import type { MigrationRpc } from "./migration-rpc.ts";
 
 export interface MigrationDependencies
   extends Pick<HostContext, "config" | "agent" | "clock" | "eventLog" | "events" | "policy" | "domains" | "ownership"> {
+  readonly rpc: Caller<typeof moveCalls>;
   readonly protocol: Pick<ProtocolLoop, "handle">;
   readonly hypervisors: Pick<HostHypervisors, "of">;
   readonly readiness: Pick<Readiness, "obstacleOn" | "hasReported" | "refresh" | "request">;
@@ -37,7 +39,6 @@ export interface MigrationDependencies
 
 export interface MigrationContext extends MigrationDependencies {
   readonly self: HostId;
-  readonly rpc: MigrationRpc;
   readonly links: FleetLinks;
   readonly ledger: DiskLedger;
   readonly board: MigrationList;

@@ -6,10 +6,8 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import { unfinishedMarkPath } from "@berth/storage";
 import type { HostContext } from "../core/host-context.ts";
 import type { RpcHandlers } from "../core/rpc.ts";
-import type { NoticeHandlers, Service } from "../core/service.ts";
+import type { Service } from "../core/service.ts";
 import type { ActionResult } from "../guests/action-executor.ts";
-import type { GuestCall } from "../guests/guest-calls.ts";
-import type { InspectionCall } from "../guests/inspection-calls.ts";
 import type { MoveItem, moveCalls } from "./calls.ts";
 import type { MigrationContext, MigrationDependencies } from "./context.ts";
 import { Arrivals } from "./destination/arrivals.ts";
@@ -18,7 +16,6 @@ import { type DiskEntry, DiskLedger } from "./disks/disk-ledger.ts";
 import { settleDisks } from "./disks/disk-settling.ts";
 import { FleetLinks } from "./link/fleet-links.ts";
 import { MigrationList } from "./migration-list.ts";
-import { createMigrationRpc, type MigrationRpc } from "./migration-rpc.ts";
 import { Departures } from "./source/departures.ts";
 import { planMove } from "./source/plan-move.ts";
 
@@ -27,8 +24,6 @@ interface Dependencies extends MigrationDependencies, Pick<HostContext, "home" |
 }
 
 export class MigrationService implements Service {
-  readonly handlers: NoticeHandlers;
-  readonly rpc: MigrationRpc;
   readonly arrivals: Arrivals;
   readonly departures: Departures;
   readonly #context: MigrationContext;
@@ -38,13 +33,10 @@ export class MigrationService implements Service {
   constructor(dependencies: Dependencies) {
     const { config, agent, home, network, key } = dependencies;
     const listen = agent.listen.length > 0 ? agent.listen : home.listen;
-    this.rpc = createMigrationRpc(network);
-    this.rpc.register(this.#callHandlers());
-    this.handlers = this.rpc.handlers;
+    dependencies.rpc.register(this.#callHandlers());
     this.#context = {
       ...dependencies,
       self: home.self,
-      rpc: this.rpc,
       links: new FleetLinks({ network, key: key.signer, listen, settings: agent.moves, runDir: agent.runDir }),
       ledger: new DiskLedger(config.stateDir),
       board: new MigrationList(home.self),
@@ -136,15 +128,12 @@ export class MigrationService implements Service {
     return settling;
   }
 
-  /** `Operations`, `PortMonitor`, `PolicySigning` and the services of jobs register the omitted calls. */
-  #callHandlers(): Omit<
-    RpcHandlers<typeof moveCalls>,
-    "start" | "cancel" | "probePorts" | "signPolicy" | GuestCall | InspectionCall
-  > {
+  /** `Operations` registers the omitted calls. */
+  #callHandlers(): Omit<RpcHandlers<typeof moveCalls>, "startMoves" | "cancelMove"> {
     const taken = () => ({});
     return {
       plan: (_from, request) => planMove(this.#context, request),
-      list: () => ({ items: this.#context.board.items }),
+      listMoves: () => ({ items: this.#context.board.items }),
       examine: (from, request) => this.#clear(request.guest).then(() => examine(this.#context, from, request)),
       knock: (from, { id }) => this.#context.links.admitTrial(id, from),
       knockDirect: (_from, { id }) => this.#context.links.admitDirectTrial(id),

@@ -4,15 +4,15 @@ import { settledDisks } from "@berth/planner";
 import type { StartCheck } from "@berth/records/start/start-check";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
-import type { GuestDetails } from "../guests/guest-calls.ts";
-import type { MigrationRpc } from "../migration/migration-rpc.ts";
+import type { Caller } from "../core/rpc.ts";
+import type { GuestDetails, guestCalls } from "../guests/guest-calls.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { itemsOf, knownGuests } from "../status/views/fleet-guests.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";
 import type { StateRecordStore } from "../storage/records/state-record-store.ts";
 
 interface DetailsDependencies {
-  readonly moves: { readonly rpc: Pick<MigrationRpc, "call" | "register"> };
+  readonly rpc: Caller<typeof guestCalls>;
   readonly records: Pick<StateRecordStore, "get" | "guests">;
   readonly startCheck: Pick<StartCheck, "recordOf" | "dataObstacles" | "incompleteCopy" | "reverting">;
 }
@@ -119,7 +119,7 @@ export class FleetDetails {
   #ask(host: HostId | null, candidates: readonly HostId[], guests: GuestId[]): void {
     let unknown = host === null ? hasNotRun : `${host} has no definition of it`;
     const ask = (candidate: HostId) =>
-      this.#deps.moves.rpc.call(candidate, "guestDetails", { guests }).catch((error: unknown) => {
+      this.#deps.rpc.call(candidate, "guestDetails", { guests }).catch((error: unknown) => {
         unknown = reasonOf(error);
         return { items: [] };
       });

@@ -82,7 +82,7 @@ export interface Operation<Schema extends z.ZodObject = z.ZodObject, Field exten
   validate(command: z.infer<Schema>, context: Context): NoInfer<EffectWith<Field>>;
   /** Set if the migration service executes the command. `call` is the call that carries it between hosts. */
   readonly migration?: {
-    readonly call: "start" | "cancel";
+    readonly call: "startMoves" | "cancelMove";
     execute(command: z.infer<Schema>, requests: Pick<MoveRequests, "start" | "cancel">): void;
   };
 }

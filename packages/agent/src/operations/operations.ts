@@ -9,9 +9,8 @@ import type { PeerNetwork } from "@berth/p2p/peer-network";
 import type { StartCheck } from "@berth/records/start/start-check";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
-import type { NoticeHandlers, Service } from "../core/service.ts";
-import type { CallRequest } from "../migration/calls.ts";
-import type { MigrationRpc } from "../migration/migration-rpc.ts";
+import type { Caller } from "../core/rpc.ts";
+import type { CallRequest, moveCalls } from "../migration/calls.ts";
 import type { MoveRequests } from "../migration/source/move-requests.ts";
 import type { AgentSnapshot, RolloutSnapshot } from "../status/agent-snapshot.ts";
 import { awaitStored } from "./await-stored.ts";
@@ -21,7 +20,7 @@ import { guestsOwnedBy } from "./guest-checks.ts";
 import { awaitStopOrder, type GuestPowerDependencies, rebootGuest } from "./guest-power.ts";
 import type { MaintenanceCheck } from "./maintenance-check.ts";
 import { orderToStore, storedDrainFailure } from "./orders-to-store.ts";
-import { RemoteCommands } from "./remote-commands.ts";
+import { type orderCalls, RemoteCommands } from "./remote-commands.ts";
 import { remoteFailure } from "./remote-failure.ts";
 import { stepEvent } from "./step-event.ts";
 import { type StoredOrder, StoredOrders } from "./stored-orders.ts";
@@ -34,8 +33,8 @@ export interface OperationsDependencies extends GuestPowerDependencies {
   readonly protocol: { handle(event: HostEvent): void; stored(): Promise<boolean> };
   readonly startCheck: Pick<StartCheck, "accept">;
   readonly maintenance?: Pick<MaintenanceCheck, "onRequest">;
+  readonly rpc: Caller<typeof moveCalls & typeof orderCalls>;
   readonly moves: {
-    readonly rpc: Pick<MigrationRpc, "call" | "register">;
     readonly departures: { readonly requests: Pick<MoveRequests, "start" | "cancel" | "cancelDrain"> };
   };
 }
@@ -49,8 +48,7 @@ type Entry = Omit<AuditEntry, "at">;
 
 export const anonymous = "a user of the local socket";
 
-export class Operations implements Service {
-  readonly handlers: NoticeHandlers;
+export class Operations {
   readonly remoteCommands: RemoteCommands;
   readonly storedOrders: StoredOrders;
   /** Whether this host is being drained. Restored from the store when the agent starts. */
@@ -64,18 +62,18 @@ export class Operations implements Service {
     books: async () => this.#source.snapshot().books?.() ?? { hosts: [], guests: [] },
     move: async (host, call, body) => {
       authoriseCallTo(host, this.#source.snapshot());
-      if (call === "plan") return this.#deps.moves.rpc.call(host, call, body);
+      if (call === "plan") return this.#deps.rpc.call(host, "plan", body as CallRequest<"plan">) as never;
       await this.submit({ host, command: { ...(body as CallRequest<"start">), kind: "move" } });
       return {} as never;
     },
   };
 
   constructor(deps: OperationsDependencies, source: SnapshotSource) {
-    const { home, network, eventLog, moves } = deps;
+    const { home, rpc, eventLog } = deps;
     this.#deps = deps;
     this.#source = source;
     this.remoteCommands = new RemoteCommands({
-      channel: network,
+      rpc,
       self: home.self,
       members: () => source.snapshot().members.members,
       peers: () => source.snapshot().peers,
@@ -84,19 +82,14 @@ export class Operations implements Service {
       log: (text, host, level) => eventLog.write({ level, code: "OPERATOR", host, text }),
       nowMs: () => performance.now(),
     });
-    this.handlers = this.remoteCommands.handlers;
     this.storedOrders = new StoredOrders(deps, {
       deliver: (order) => this.#obey(order),
       isDraining: () => this.draining,
     });
-    moves.rpc.register({
-      start: (from, request) => this.#receive({ command: { ...request, kind: "move" } }, from),
-      cancel: (from, request) => this.#receive({ command: { ...request, kind: "cancel-move" } }, from),
+    rpc.register({
+      startMoves: (from, request) => this.#receive({ command: { ...request, kind: "move" } }, from),
+      cancelMove: (from, request) => this.#receive({ command: { ...request, kind: "cancel-move" } }, from),
     });
-  }
-
-  stop(): void {
-    this.remoteCommands.stop();
   }
 
   /** Resolves once the command is accepted, which may be before it completes. @throws AgentError */
@@ -148,17 +141,12 @@ export class Operations implements Service {
     return {};
   }
 
-  /** `RemoteCommands` has already audited the command. @returns the reason for a refusal, or undefined */
-  async #receiveAudited(request: OperationRequest, from: HostId): Promise<string | undefined> {
-    try {
-      const plan = this.#check(request, from);
-      if (plan.reboots !== undefined) await rebootGuest(this.#deps, plan.reboots);
-      this.#run(request, plan, from);
-      await awaitStored(this.#deps.protocol, plan.steps);
-      return undefined;
-    } catch (error) {
-      return reasonOf(error);
-    }
+  /** `RemoteCommands` has already audited the command. */
+  async #receiveAudited(request: OperationRequest, from: HostId): Promise<void> {
+    const plan = this.#check(request, from);
+    if (plan.reboots !== undefined) await rebootGuest(this.#deps, plan.reboots);
+    this.#run(request, plan, from);
+    await awaitStored(this.#deps.protocol, plan.steps);
   }
 
   /** Refused dry runs are audited too, because the CLI stops at its dry run. */
@@ -189,12 +177,12 @@ export class Operations implements Service {
 
   async #forward(request: OperationRequest, plan: Plan): Promise<Plan> {
     const { host, steps, reboots } = plan;
-    const { home, moves } = this.#deps;
+    const { home, rpc } = this.#deps;
     const { migration } = operationOf(request.command);
     const entry = auditEntry(request, home.self);
     if (migration !== undefined) {
       this.#recordInBackground({ ...entry, act: `ask ${host} to ${entry.act}` });
-      await moves.rpc.call(host, migration.call, request.command as CallRequest<typeof migration.call>);
+      await rpc.call(host, migration.call, request.command as CallRequest<typeof migration.call>);
     }
     for (const step of reboots === undefined ? steps : [reboots]) {
       const command = step as RemoteCommand;
@@ -222,9 +210,12 @@ export class Operations implements Service {
       const terms = { live: guestsOwnedBy(host, snapshot).map(({ guest }) => guest), down: [] };
       protocol.handle({ kind: "operator", command: { kind: "drain-terms", terms } });
     }
-    const refusal = await this.#receiveAudited({ command: { kind }, operator }, from);
-    if (refusal === undefined)
-      this.#recordInBackground({ operator, act: kind, reason: `requested on ${from} while this host was unreachable` });
+    const reason = `requested on ${from} while this host was unreachable`;
+    await this.#receiveAudited({ command: { kind }, operator }, from).then(
+      () => this.#recordInBackground({ operator, act: kind, reason }),
+      // A refused order is over too.
+      () => {},
+    );
     return true;
   }
 

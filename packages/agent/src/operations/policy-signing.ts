@@ -1,15 +1,26 @@
 import type { HostId } from "@berth/claims";
 import { appendAuditAsync } from "@berth/fleet/membership/audit-trail";
 import { requirePusher } from "@berth/host-policy/rollout/policy-push";
-import { type SignRequest, signRequested } from "@berth/host-policy/rollout/sign-request";
+import { type SignRequest, signRequested, signRequestSchema } from "@berth/host-policy/rollout/sign-request";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { z } from "zod";
+import { declareCalls, hostCallDefaults } from "../core/call-table.ts";
 import type { HostContext } from "../core/host-context.ts";
-import type { MigrationRpc } from "../migration/migration-rpc.ts";
+import type { Caller } from "../core/rpc.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";
 
+export const signingCalls = declareCalls(hostCallDefaults, {
+  /** Without a `policy`, only asks whether the host would sign one. */
+  signPolicy: [
+    z.object({ policy: signRequestSchema.optional() }),
+    z.object({ number: z.int().optional(), refusal: z.string().optional() }),
+    { timeoutMs: 20_000 },
+  ],
+});
+
 interface Dependencies extends Pick<HostContext, "agent" | "home"> {
-  readonly moves: { readonly rpc: Pick<MigrationRpc, "call" | "register"> };
+  readonly rpc: Caller<typeof signingCalls>;
 }
 
 /** Lets a member push policy without the fleet key: a signer that has opted in signs for it, and both audit that. */
@@ -20,14 +31,14 @@ export class PolicySigning {
   constructor(deps: Dependencies, source: { snapshot(): AgentSnapshot }) {
     this.#deps = deps;
     this.#source = source;
-    deps.moves.rpc.register({ signPolicy: (from, { policy }) => this.#serve(from, policy) });
+    deps.rpc.register({ signPolicy: (from, { policy }) => this.#serve(from, policy) });
   }
 
   /** Without a policy, only finds the signer. @throws AgentError NOT_AUTHORISED if there is none, or REFUSED */
   async request(
     policy: SignRequest | undefined,
   ): Promise<{ readonly signer: HostId; readonly number?: number | undefined }> {
-    const { home, moves } = this.#deps;
+    const { home, rpc } = this.#deps;
     this.#requireEntitled(home.self);
     const signer = await this.#findSigner();
     if (policy === undefined) return { signer };
@@ -38,7 +49,7 @@ export class PolicySigning {
       act: `ask ${signer} to sign: ${act}`,
       reason: `digest ${digest.slice(0, 16)}`,
     });
-    const { number, refusal } = await moves.rpc.call(signer, "signPolicy", { policy });
+    const { number, refusal } = await rpc.call(signer, "signPolicy", { policy });
     if (refusal === undefined) return { signer, number };
     throw new AgentError("REFUSED", refusal, {
       remedy: "Check `berth policy log`, and repeat the command if it still applies.",
@@ -52,7 +63,7 @@ export class PolicySigning {
     for (const { host, self, isReachable } of reachabilityByHost(snapshot).values()) {
       if (self || !isReachable || snapshot.troubles?.get(host)?.signs !== true) continue;
       try {
-        await this.#deps.moves.rpc.call(host, "signPolicy", {});
+        await this.#deps.rpc.call(host, "signPolicy", {});
         return host;
       } catch (error) {
         refusals.push(reasonOf(error));

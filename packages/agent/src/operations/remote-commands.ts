@@ -6,19 +6,20 @@
  */
 import type { HostId } from "@berth/claims";
 import type { AuditEntry } from "@berth/fleet/membership/audit-trail";
-import type { NoticeChannel, RemoteCommand } from "@berth/p2p/agent-notice";
+import type { RemoteCommand } from "@berth/p2p/agent-notice";
 import type { FleetMember } from "@berth/p2p/member-document";
 import type { MemberStatus } from "@berth/p2p/peer-network";
-import type { RequestOutcome } from "@berth/p2p/requests";
-import { reasonOf } from "@berth/runtime/agent-error";
+import { orderShape } from "@berth/p2p/schemas/notice-schema";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { z } from "zod";
-import { Rpc } from "../core/rpc.ts";
-import type { NoticeHandlers, NoticeOf } from "../core/service.ts";
+import { declareCalls } from "../core/call-table.ts";
+import { type NoResponse, NoResponseError } from "../core/peer-rpc.ts";
+import type { Caller } from "../core/rpc.ts";
 
 export type RemoteOutcome =
   /** The other host accepted the command and is executing it. */
   | { readonly kind: "taken" }
-  | { readonly kind: "refused"; readonly reason: string }
+  | { readonly kind: "refused"; readonly reason: string; readonly error?: AgentError }
   | { readonly kind: "unknown-host" }
   /** `who` (this host or the target) is an observer or not a member, and can neither send nor receive commands. */
   | { readonly kind: "not-entitled"; readonly who: HostId }
@@ -32,22 +33,17 @@ export type RemoteOutcome =
   | { readonly kind: "unanswered"; readonly afterMs: number };
 
 export interface RemoteCommandDependencies {
-  readonly channel: NoticeChannel;
+  readonly rpc: Caller<typeof orderCalls>;
   readonly self: HostId;
   readonly members: () => readonly FleetMember[];
   readonly peers: () => readonly MemberStatus[];
-  /** Executes another host's command, or returns a one-sentence reason for refusing it. */
-  readonly execute: (
-    command: RemoteCommand,
-    from: HostId,
-    operator: string,
-  ) => Promise<string | undefined> | string | undefined;
+  /** Executes another host's command, or rejects with the reason for refusing it. */
+  readonly execute: (command: RemoteCommand, from: HostId, operator: string) => Promise<void>;
   readonly record: (entry: Pick<AuditEntry, "operator" | "act" | "reason">) => Promise<void>;
   /** `host` is the other host. */
   readonly log: (text: string, host: HostId, level: "info" | "warning") => void;
   /** Monotonic time in milliseconds. */
   readonly nowMs: () => number;
-  readonly responseTimeoutMs?: number;
 }
 
 /** An agent that takes longer is frozen or partitioned. Must be shorter than the 5 s timeout of the local API. */
@@ -57,30 +53,22 @@ const maxPending = 64;
 const burst = 20;
 const perSecond = 2;
 
-/** The peer network has already validated the notices, and checked the sender's role. */
-const calls = {
-  execute: [z.custom<{ command: RemoteCommand; operator: string }>(), z.custom<RemoteOutcome>()],
-} as const;
+export const orderCalls = declareCalls(
+  { timeoutMs: responseTimeoutMs },
+  {
+    /** `operator` is the user name as reported by the sender. An accepted command may not have finished. */
+    order: [z.strictObject(orderShape), z.object({})],
+  },
+);
 
 export class RemoteCommands {
-  readonly handlers: NoticeHandlers;
   readonly #deps: RemoteCommandDependencies;
-  readonly #rpc: Rpc<typeof calls, "order", "order-answer">;
   readonly #tokenBuckets = new Map<HostId, { left: number; readMs: number }>();
+  #pending = 0;
 
   constructor(deps: RemoteCommandDependencies) {
     this.#deps = deps;
-    const { self, channel, responseTimeoutMs: timeoutMs = responseTimeoutMs } = deps;
-    this.#rpc = new Rpc(self, channel, {
-      calls,
-      notices: ["order", "order-answer"],
-      options: () => ({ timeoutMs }),
-      codec: { encode: (body) => body, decode: (body) => ({ call: "execute", body }) },
-      encodeResponse: (outcome) => (outcome.kind === "refused" ? { refusal: outcome.reason } : {}),
-      decodeOutcome: (outcome, host) => decodeOutcome(outcome, host, timeoutMs),
-    });
-    this.#rpc.register({ execute: (from, { command, operator }) => this.#handleCommand(from, command, operator) });
-    this.handlers = this.#rpc.handlers;
+    deps.rpc.register({ order: (from, { command, operator }) => this.#handleCommand(from, command, operator) });
   }
 
   /** Never rejects. */
@@ -89,10 +77,6 @@ export class RemoteCommands {
     const { text, level } = describeOutcome(outcome);
     this.#deps.log(`${operator} asked ${host} to ${describeCommand(command)}: ${text}`, host, level);
     return outcome;
-  }
-
-  stop(): void {
-    this.#rpc.stop();
   }
 
   #obstacle(host: HostId): RemoteOutcome | undefined {
@@ -111,36 +95,48 @@ export class RemoteCommands {
   }
 
   async #send(host: HostId, command: RemoteCommand, operator: string): Promise<RemoteOutcome> {
-    const { record, self } = this.#deps;
-    if (this.#rpc.pending >= maxPending)
+    const { record, rpc, self } = this.#deps;
+    if (this.#pending >= maxPending)
       return { kind: "not-recorded", reason: "too many remote commands are waiting for a reply" };
     try {
       await record({ operator, act: `ask ${host} to ${describeCommand(command)}`, reason: `requested on ${self}` });
     } catch (error) {
       return { kind: "not-recorded", reason: reasonOf(error) };
     }
-    return this.#rpc.call(host, "execute", { command, operator });
+    this.#pending += 1;
+    try {
+      await rpc.call(host, "order", { command, operator });
+      return { kind: "taken" };
+    } catch (error) {
+      if (error instanceof NoResponseError) return outcomeOf(error.outcome, host);
+      return { kind: "refused", reason: reasonOf(error), ...(error instanceof AgentError && { error }) };
+    } finally {
+      this.#pending -= 1;
+    }
   }
 
-  async #handleCommand(from: HostId, command: RemoteCommand, operator: string): Promise<RemoteOutcome> {
+  async #handleCommand(from: HostId, command: RemoteCommand, operator: string): Promise<Record<string, never>> {
     // Rate-limited commands are not logged, because a line for each would flood the log.
-    if (this.#isRateLimited(from)) return { kind: "refused", reason: "too many remote commands from that host" };
-    const why = await this.#auditAndExecute(from, command, operator);
+    if (this.#isRateLimited(from)) throw new AgentError("OPERATION_INVALID", "too many remote commands from that host");
     const summary = `${operator} on ${from} asked this host to ${describeCommand(command)}`;
-    this.#deps.log(`${summary}: ${why ?? "accepted"}`, from, why === undefined ? "info" : "warning");
-    return why === undefined ? { kind: "taken" } : { kind: "refused", reason: why };
+    await this.#auditAndExecute(from, command, operator).catch((error: unknown) => {
+      this.#deps.log(`${summary}: ${reasonOf(error)}`, from, "warning");
+      throw error;
+    });
+    this.#deps.log(`${summary}: accepted`, from, "info");
+    return {};
   }
 
-  async #auditAndExecute(from: HostId, command: RemoteCommand, operator: string): Promise<string | undefined> {
+  async #auditAndExecute(from: HostId, command: RemoteCommand, operator: string): Promise<void> {
     const { record, execute, peers } = this.#deps;
     try {
       await record({ operator, act: describeCommand(command), reason: `requested on ${from}` });
     } catch (error) {
-      return `it cannot write the audit trail: ${reasonOf(error)}`.slice(0, 1_000);
+      throw new AgentError("OPERATION_INVALID", `it cannot write the audit trail: ${reasonOf(error)}`);
     }
     // The sender may have been removed from the fleet while the audit entry was being written.
     if (!peers().some(({ member }) => member.hostId === from && member.role !== "observer"))
-      return `${from} is not a member`;
+      throw new AgentError("OPERATION_INVALID", `${from} is not a member`);
     return execute(command, from, operator);
   }
 
@@ -153,17 +149,9 @@ export class RemoteCommands {
   }
 }
 
-function decodeOutcome(
-  outcome: RequestOutcome<NoticeOf<"order-answer">>,
-  host: HostId,
-  timeoutMs: number,
-): RemoteOutcome {
+function outcomeOf(outcome: NoResponse, host: HostId): RemoteOutcome {
   if (outcome.kind === "unanswered")
-    return { kind: "unanswered", afterMs: outcome.reason === "timeout" ? timeoutMs : 0 };
-  if (outcome.kind === "response") {
-    const { refusal } = outcome.response;
-    return refusal === undefined ? { kind: "taken" } : { kind: "refused", reason: refusal };
-  }
+    return { kind: "unanswered", afterMs: outcome.reason === "timeout" ? responseTimeoutMs : 0 };
   if (outcome.reason === "unsupported") return { kind: "too-old" };
   if (outcome.reason === "unknown-host") return { kind: "unknown-host" };
   if (outcome.reason === "not-entitled") return { kind: "not-entitled", who: host };

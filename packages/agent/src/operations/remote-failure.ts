@@ -10,8 +10,10 @@ export function remoteFailure(
 ): AgentError {
   const there = `or run the command on ${host} itself`;
   switch (outcome.kind) {
-    case "refused":
-      return new AgentError("OPERATION_INVALID", `${host} refused: ${outcome.reason}`);
+    case "refused": {
+      const { code = "OPERATION_INVALID", remedy } = outcome.error ?? {};
+      return new AgentError(code, `${host} refused: ${outcome.reason}`, remedy === undefined ? {} : { remedy });
+    }
     case "unknown-host":
       return new AgentError("NOT_FOUND", `the fleet of ${self} has no member "${host}"`, {
         remedy: `the members are ${members.members.map(({ hostId }) => hostId).join(", ")}; see \`berth fleet members\``,

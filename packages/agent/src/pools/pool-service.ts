@@ -37,7 +37,7 @@ import {
 } from "@berth/storage/volumes";
 import type { HostContext, Membership } from "../core/host-context.ts";
 import { ownIpAddresses } from "../core/host-facts/ip-addresses.ts";
-import type { Rpc } from "../core/rpc.ts";
+import type { Caller } from "../core/rpc.ts";
 import type { Service } from "../core/service.ts";
 import { promiseOf, taskOf } from "../core/tasks.ts";
 import type { SettingsService } from "../settings/settings-service.ts";
@@ -53,7 +53,7 @@ interface Dependencies
   readonly membership: Membership;
   readonly settings: Pick<SettingsService, "values" | "requireAuthentic">;
   readonly storageHost: StorageHost;
-  readonly jobRpc: Pick<Rpc<typeof poolCalls, "job-call", "job-answer">, "call" | "register">;
+  readonly rpc: Caller<typeof poolCalls>;
 }
 
 export interface Volume {
@@ -94,7 +94,7 @@ export class PoolService implements Service {
     const devices = new GuestBlockDevices(dependencies);
     setGuestDiskFinder(() => devices.nodes());
     for (const call of Object.keys(replicaCalls) as ReplicaCall[])
-      dependencies.jobRpc.register({
+      dependencies.rpc.register({
         [call]: async (from: HostId, request: { pool: PoolOf<"drbd"> }) => {
           this.#authorize(from, call, request.pool);
           const response = await this.replicas[call](request as never);
@@ -102,7 +102,7 @@ export class PoolService implements Service {
           return isPoolHost(request.pool, from) ? response : { ...response, resource: undefined };
         },
       });
-    dependencies.jobRpc.register({ checkPool: (_from, setting) => this.#checkHere(this.#candidate(setting)) });
+    dependencies.rpc.register({ checkPool: (_from, setting) => this.#checkHere(this.#candidate(setting)) });
   }
 
   get declared(): ReadonlyMap<string, DeclaredPool> {
@@ -182,14 +182,14 @@ export class PoolService implements Service {
 
   /** A pool that was found by one of its volumes has the rate limit of its declaration. */
   volumes(found: Pool): Volumes {
-    const { storageHost, agent, jobRpc } = this.#deps;
+    const { storageHost, agent, rpc } = this.#deps;
     const { mibPerSecond } = this.declarationOf(found)?.pool ?? {};
     const { mibPerSecond: _, ...storage } = found;
     const pool = { ...storage, ...(mibPerSecond && { mibPerSecond }) };
     if (pool.type === "dir") return new DirectoryVolumes(pool);
     if (pool.type === "rbd") return new CephVolumes(pool, storageHost, agent.runDir);
     const hosts: ReplicaHosts = {
-      call: ((host, call, request) => jobRpc.call(host, call, request as never)) as ReplicaHosts["call"],
+      call: ((host, call, request) => rpc.call(host, call, request as never)) as ReplicaHosts["call"],
       isMember: (host) => this.#guestHosts().includes(host),
     };
     return new DrbdVolumes(pool, hosts, this.promotions);
@@ -244,7 +244,7 @@ export class PoolService implements Service {
     const ask = async (host: HostId) => {
       if (!this.#guestHosts().includes(host))
         throw new AgentError("NOT_FOUND", "the fleet has no such host that runs guests");
-      return this.#deps.jobRpc.call(host, "checkPool", setting);
+      return this.#deps.rpc.call(host, "checkPool", setting);
     };
     const answers = await Promise.all(
       hosts.map((host) =>

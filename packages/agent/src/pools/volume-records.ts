@@ -4,14 +4,14 @@ import { volumeNameIn } from "@berth/domain-xml";
 import type { VolumeEvidence, VolumeRecord } from "@berth/records/jobs/storage/replica-repair";
 import type { StateRecord } from "@berth/records/state-record";
 import type { HostContext, Membership } from "../core/host-context.ts";
-import type { Rpc } from "../core/rpc.ts";
+import type { Caller } from "../core/rpc.ts";
 import type { StateRecordStore } from "../storage/records/state-record-store.ts";
 import type { poolCalls } from "./pool-calls.ts";
 
 export interface VolumeRecordDependencies extends Pick<HostContext, "home" | "ownership" | "network"> {
   readonly membership: Pick<Membership, "members">;
   readonly records: Pick<StateRecordStore, "get" | "guests">;
-  readonly jobRpc: Pick<Rpc<typeof poolCalls, "job-call", "job-answer">, "call" | "register">;
+  readonly rpc: Caller<typeof poolCalls>;
 }
 
 export function hasVolume({ disks }: Pick<StateRecord, "disks">, name: string): boolean {
@@ -23,7 +23,7 @@ export class VolumeRecords {
 
   constructor(deps: VolumeRecordDependencies) {
     this.#deps = deps;
-    deps.jobRpc.register({ findRecord: (_from, request) => ({ record: this.#find(request) }) });
+    deps.rpc.register({ findRecord: (_from, request) => ({ record: this.#find(request) }) });
   }
 
   /** @param isGuestsHost whether this host runs a guest or is its home, and so has its newest record */
@@ -62,9 +62,9 @@ export class VolumeRecords {
   }
 
   async #ask(request: { readonly guest?: string; readonly volume?: string }) {
-    const { home, jobRpc } = this.#deps;
+    const { home, rpc } = this.#deps;
     const answers = new Map<HostId, VolumeRecord | undefined>();
-    const ask = async (host: HostId) => answers.set(host, (await jobRpc.call(host, "findRecord", request)).record);
+    const ask = async (host: HostId) => answers.set(host, (await rpc.call(host, "findRecord", request)).record);
     await Promise.allSettled([...new Set([home.self, ...this.#peers().map(({ hostId }) => hostId)])].map(ask));
     return answers;
   }

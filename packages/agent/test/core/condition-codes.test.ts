@@ -8,6 +8,7 @@ import { moveCalls } from "../../src/migration/calls.ts";
 import { followManualMigration } from "../../src/migration/source/manual-migration.ts";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
 import { portLines } from "../../src/status/findings/port-findings.ts";
+import { portCalls } from "../../src/status/health/port-monitor.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
 
 function findingCodes(change: Partial<AgentSnapshot>): string[] {
@@ -39,7 +40,7 @@ describe("a code decides, whatever its text says", () => {
     ["another code", "the host firewall1 is down", "HOST_ABSENT", false],
   ])("for the advice to open a port: %s", (_case, text, code, expected) => {
     const sent = { isProbed: true, faults: [{ purpose: "peers", port: 7400, isFirewall: false, text, code }] };
-    const received = moveCalls.probePorts[1].parse(sent);
+    const received = portCalls.probePorts[1].parse(sent);
     const faults = received.faults.map((fault) => ({ ...fault, host: "h1", from: "h2", firewall: false }));
     for (const output of [portLines(faults), portResults({ checked_by: [], faults }, "h1")])
       expect(JSON.stringify(output).includes("ufw allow")).toBe(expected);

@@ -27,14 +27,14 @@ async function signer(signForMembers: boolean) {
     ["h1", "h2", "nas"].map((host) => ({ host, listen, stateDir: join(directory, host), hypervisor: host !== "nas" })),
   );
   const calls = {} as Record<"mayPush" | "push", (from: string, body: { job: GuestJob }) => Promise<object>>;
-  const jobRpc = { register: (handlers: object) => Object.assign(calls, handlers) };
+  const rpc = { register: (handlers: object) => Object.assign(calls, handlers) };
   const jobStore = { learn: async () => false };
   const signing = new JobSigning({
     agent: { signForMembers },
     config: home,
     home,
     membership: home,
-    jobRpc,
+    rpc,
     jobStore,
   } as never);
   return { ...calls, granted: (plain: GuestJob) => ({ ...plain, grant: signing.grant(plain) }) };

@@ -1,7 +1,10 @@
 import type { AgentNotice, RemoteCommand } from "@berth/p2p/agent-notice";
 import type { MemberRole, MemberStatus, SendOutcome } from "@berth/p2p/peer-network";
-import { describe, expect, it } from "vitest";
-import { type RemoteCommandDependencies, RemoteCommands } from "../../src/operations/remote-commands.ts";
+import { protocolFeatures } from "@berth/p2p/transport/protocol-names";
+import { assert, describe, expect, it, onTestFinished, vi } from "vitest";
+import { createPeerRpc } from "../../src/core/peer-rpc.ts";
+import { orderCalls, type RemoteCommandDependencies, RemoteCommands } from "../../src/operations/remote-commands.ts";
+import { remoteFailure } from "../../src/operations/remote-failure.ts";
 import { deliver } from "../core/host-context.ts";
 
 type SentNotice = { readonly to: string; readonly notice: AgentNotice };
@@ -30,66 +33,75 @@ function h1(change: Partial<RemoteCommandDependencies> & { readonly sent?: SendO
   const done: RemoteCommand[] = [];
   const records: string[] = [];
   const notes: string[] = [];
-  const commands = new RemoteCommands({
-    channel: {
-      sendNotice: (to, notice) => {
-        notices.push({ to, notice });
-        return sent;
-      },
-      broadcastNotice: () => {},
-      onNotice: () => () => {},
+  const network = {
+    self: "h1",
+    members: () => ["h2", "h3"].map((host) => peer(host, { features: protocolFeatures })),
+    onPeerUp: () => () => {},
+    onPeerDown: () => () => {},
+    sendNotice(to: string, notice: AgentNotice) {
+      notices.push({ to, notice });
+      return sent;
     },
+  };
+  const rpc = createPeerRpc(network, orderCalls);
+  const commands = new RemoteCommands({
+    rpc,
     self: "h1",
     members: () => [member("h1"), member("h2"), member("h3"), member("o", "observer")],
     peers: () => [peer("h2"), peer("h3", { state: "down", heardAgeMs: 42_000, heardBy: ["h2"] })],
-    execute: (command) => {
-      done.push(command);
-      return undefined;
-    },
+    execute: async (command) => void done.push(command),
     record: async ({ operator, act, reason }) => void records.push(`${operator}: ${act}; ${reason}`),
     log: (text) => void notes.push(text),
     nowMs: () => 0,
     ...overrides,
   });
-  return { commands, notices, done, records, notes };
+  return { commands, rpc, notices, done, records, notes };
 }
 
 async function idOf(notices: readonly SentNotice[]): Promise<string> {
   await expect.poll(() => notices.length).toBe(1);
   const notice = notices[0]?.notice;
-  return notice?.kind === "order" ? notice.id : "";
+  return notice?.kind === "job-call" ? notice.id : "";
 }
 
-const commandNotice = (command: RemoteCommand, id = "0".repeat(32)): AgentNotice => ({
-  kind: "order",
-  id,
-  command,
-  operator: "ann",
+const commandNotice = (command: RemoteCommand): AgentNotice => ({
+  kind: "job-call",
+  id: "0".repeat(32),
+  call: "order",
+  body: { command, operator: "ann" },
 });
+const accepted = (id: string) => ({ kind: "job-answer", id, body: {} }) as const;
 
 describe("a remote command for another host", () => {
   it("is accepted when that host confirms it, and appears in the event log and the audit trail", async () => {
-    const { commands, notices, records, notes } = h1();
+    const { commands, rpc, notices, records, notes } = h1();
     const outcome = commands.send("h2", { kind: "release", guest: "web1", to: "h3" }, "ann");
-    deliver(commands, "h2", { kind: "order-answer", id: await idOf(notices) });
+    deliver(rpc, "h2", accepted(await idOf(notices)));
     expect(await outcome).toEqual({ kind: "taken" });
     expect(records).toEqual(["ann: ask h2 to release web1 for h3; requested on h1"]);
     expect(notes).toEqual(["ann asked h2 to release web1 for h3: accepted"]);
   });
 
-  it("is refused with the other host's reason", async () => {
-    const { commands, notices } = h1();
-    const outcome = commands.send("h2", { kind: "drain" }, "ann");
-    deliver(commands, "h2", { kind: "order-answer", id: await idOf(notices), refusal: "it is a witness" });
-    expect(await outcome).toEqual({ kind: "refused", reason: "it is a witness" });
+  it("is refused with the other host's reason, code and remedy", async () => {
+    const { commands, rpc, notices } = h1();
+    const sent = commands.send("h2", { kind: "drain" }, "ann");
+    const failure = { code: "REFUSED", message: "it is held", remedy: "end the hold" };
+    deliver(rpc, "h2", { ...accepted(await idOf(notices)), failure });
+    const outcome = await sent;
+    assert(outcome.kind === "refused");
+    expect(remoteFailure("h2", outcome, {} as never)).toMatchObject({ ...failure, message: "h2 refused: it is held" });
   });
 
   it("ignores responses from a third host or to another command", async () => {
-    const { commands, notices } = h1({ responseTimeoutMs: 20 });
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    const { commands, rpc, notices } = h1();
     const outcome = commands.send("h2", { kind: "drain" }, "ann");
-    deliver(commands, "h3", { kind: "order-answer", id: await idOf(notices) });
-    deliver(commands, "h2", { kind: "order-answer", id: "f".repeat(32) });
-    expect(await outcome).toEqual({ kind: "unanswered", afterMs: 20 });
+    await vi.advanceTimersByTimeAsync(0);
+    deliver(rpc, "h3", accepted(await idOf(notices)));
+    deliver(rpc, "h2", accepted("f".repeat(32)));
+    await vi.runAllTimersAsync();
+    expect(await outcome).toEqual({ kind: "unanswered", afterMs: 3_000 });
   });
 
   it.each<[string, Partial<RemoteCommandDependencies> & { readonly sent?: SendOutcome }, object]>([
@@ -115,40 +127,40 @@ describe("a remote command for another host", () => {
 
 describe("a remote command from another host", () => {
   it("is audited with its operator and origin, executed and answered", async () => {
-    const { commands, notices, done, records, notes } = h1();
-    deliver(commands, "h2", commandNotice({ kind: "drain" }));
-    await expect.poll(() => notices).toEqual([{ to: "h2", notice: { kind: "order-answer", id: "0".repeat(32) } }]);
+    const { rpc, notices, done, records, notes } = h1();
+    deliver(rpc, "h2", commandNotice({ kind: "drain" }));
+    await expect.poll(() => notices).toEqual([{ to: "h2", notice: accepted("0".repeat(32)) }]);
     expect(done).toEqual([{ kind: "drain" }]);
     expect(records).toEqual(["ann: give its guests up (drain); requested on h2"]);
     expect(notes).toEqual(["ann on h2 asked this host to give its guests up (drain): accepted"]);
   });
 
   it("is not executed if the audit entry cannot be written", async () => {
-    const { commands, notices, done } = h1({ record: () => Promise.reject(new Error("ENOSPC")) });
-    deliver(commands, "h2", commandNotice({ kind: "drain" }));
+    const { rpc, notices, done } = h1({ record: () => Promise.reject(new Error("ENOSPC")) });
+    deliver(rpc, "h2", commandNotice({ kind: "drain" }));
     await expect
       .poll(() => notices[0]?.notice)
-      .toMatchObject({ kind: "order-answer", refusal: "it cannot write the audit trail: ENOSPC" });
+      .toMatchObject({ failure: { message: "it cannot write the audit trail: ENOSPC" } });
     expect(done).toEqual([]);
   });
 
   it("is not executed if its sender was removed meanwhile", async () => {
-    const { commands, notices, done } = h1({ peers: () => [] });
-    deliver(commands, "h2", commandNotice({ kind: "drain" }));
-    await expect.poll(() => notices[0]?.notice).toMatchObject({ refusal: "h2 is not a member" });
+    const { rpc, notices, done } = h1({ peers: () => [] });
+    deliver(rpc, "h2", commandNotice({ kind: "drain" }));
+    await expect.poll(() => notices[0]?.notice).toMatchObject({ failure: { message: "h2 is not a member" } });
     expect(done).toEqual([]);
   });
 
   it("is refused without an audit entry above the sender's rate limit, while other senders are still served", async () => {
     let nowMs = 0;
     const peers = () => [peer("h2"), peer("h3")];
-    const { commands, notices, done, records } = h1({ nowMs: () => nowMs, peers });
-    for (let sent = 0; sent < 30; sent += 1) deliver(commands, "h2", commandNotice({ kind: "undrain" }));
-    deliver(commands, "h3", commandNotice({ kind: "undrain" }));
+    const { rpc, notices, done, records } = h1({ nowMs: () => nowMs, peers });
+    for (let sent = 0; sent < 30; sent += 1) deliver(rpc, "h2", commandNotice({ kind: "undrain" }));
+    deliver(rpc, "h3", commandNotice({ kind: "undrain" }));
     await expect.poll(() => notices.length).toBe(31);
     expect([done.length, records.length]).toEqual([21, 21]);
     nowMs = 1_000;
-    for (let sent = 0; sent < 5; sent += 1) deliver(commands, "h2", commandNotice({ kind: "undrain" }));
+    for (let sent = 0; sent < 5; sent += 1) deliver(rpc, "h2", commandNotice({ kind: "undrain" }));
     await expect.poll(() => notices.length).toBe(36);
     expect(done.length).toBe(23);
   });

@@ -15,6 +15,7 @@ const remoteCommand = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("reboot"), guest: guestId, force: z.boolean() }),
   z.strictObject({ kind: z.literal("release"), guest: guestId, to: hostId.exactOptional() }),
 ]);
+export const orderShape = { command: remoteCommand, operator: z.string().min(1).max(256) };
 const requestId = z.string().regex(/^[0-9a-f]{32}$/);
 
 const event: z.ZodType<ReportedEvent> = z.strictObject({
@@ -58,15 +59,11 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
   z.strictObject({ kind: z.literal("members"), document: memberDocumentSchema }),
   z.strictObject({ kind: z.literal("members-number"), number: counter }),
   z.strictObject({ kind: z.literal("self"), disk: id, addresses: reportedAddressesSchema }),
-  z.strictObject({
-    kind: z.literal("order"),
-    id: requestId,
-    command: remoteCommand,
-    operator: z.string().min(1).max(256),
-  }),
-  z.strictObject({ kind: z.literal("order-answer"), id: requestId, refusal: text.exactOptional() }),
   z.object({ kind: z.literal("job-call"), id: requestId, call: id, body: z.unknown() }),
   z.object({ kind: z.literal("job-answer"), id: requestId, body: z.unknown(), failure: z.unknown().optional() }),
+  // @until 0.7.0: only release 0.5.0 needs the next four kinds.
+  z.strictObject({ kind: z.literal("order"), id: requestId, ...orderShape }),
+  z.strictObject({ kind: z.literal("order-answer"), id: requestId, refusal: text.exactOptional() }),
   z.strictObject({ kind: z.literal("move-call"), id: requestId, call: id, body: z.unknown() }),
   z.strictObject({
     kind: z.literal("move-answer"),

@@ -83,10 +83,11 @@ const membersOnly: ReadonlySet<AgentNotice["kind"]> = new Set([
   "policy-part",
   "policy-part-want",
   "state-want",
-  "order",
-  "order-answer",
   "job-call",
   "job-answer",
+  // @until 0.7.0: only release 0.5.0 needs the next four kinds.
+  "order",
+  "order-answer",
   "move-call",
   "move-answer",
   "console-call",

@@ -1,9 +1,10 @@
 import { fleetSettingSchema } from "@berth/runtime/config/fleet-settings";
 import * as z from "zod";
+import { declareCalls, jobCallDefaults } from "../../core/call-table.ts";
 import { backupSourceSchema } from "../../guests/guest-calls.ts";
 
 /** Only hosts with the feature `backups` have these calls. */
-export const backupCalls = {
+export const backupCalls = declareCalls(jobCallDefaults, {
   /** Checks the directory of a plan that is not in force yet (`set-up-check.ts`). `abandon` takes `prepare` back. */
   checkBackups: [
     z.object({
@@ -19,9 +20,10 @@ export const backupCalls = {
       isOnSystemDisk: z.boolean().optional(),
       isExposed: z.boolean().optional(),
     }),
+    { timeoutMs: 150_000 },
   ],
   /** Has a host fetch the firmware state of a restore, so that it can finish the job without the backup and its key. */
-  fetchFirmware: [z.object({ id: z.uuid(), source: backupSourceSchema }), z.object({})],
+  fetchFirmware: [z.object({ id: z.uuid(), source: backupSourceSchema }), z.object({}), { timeoutMs: 10_000 }],
   /** Asks the origin of a restore for the key of its backup's TPM state. */
   tpmKey: [z.object({ id: z.string(), ephemeral: z.string().length(43) }), z.object({ key: z.string() })],
-} as const;
+});

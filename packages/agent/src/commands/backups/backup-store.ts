@@ -52,7 +52,7 @@ export class BackupStore {
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
     this.firmware = new FetchedFirmware(dependencies.home.stateDir, this);
-    dependencies.jobRpc.register({
+    dependencies.rpc.register({
       checkBackups: (_from, request) => answerSetUpCheck(dependencies, this, request),
       fetchFirmware: async (from, { id, source }) => {
         const job = this.openJobs().find((each) => each.id === id);
@@ -149,7 +149,7 @@ export class BackupStore {
 
   async tpmKey(jobId: string, ephemeral: string): Promise<string> {
     const { origin = this.#deps.home.self } = this.openJobs().find(({ id }) => id === jobId) ?? {};
-    return (await this.#deps.jobRpc.call(origin, "tpmKey", { id: jobId, ephemeral })).key;
+    return (await this.#deps.rpc.call(origin, "tpmKey", { id: jobId, ephemeral })).key;
   }
 
   /** @throws AgentError REFUSED unless the hosts could make the backups that the setting plans */
@@ -159,7 +159,7 @@ export class BackupStore {
 
   /** Lets the other hosts finish a restore by themselves. One that cannot fetch the state now does so when it needs it. */
   async spreadFirmware(id: string, source: BackupSource, hosts: readonly HostId[]): Promise<void> {
-    await Promise.allSettled(hosts.map((host) => this.#deps.jobRpc.call(host, "fetchFirmware", { id, source })));
+    await Promise.allSettled(hosts.map((host) => this.#deps.rpc.call(host, "fetchFirmware", { id, source })));
   }
 
   #tpmKey(from: HostId, id: string, ephemeral: string): string {

@@ -62,9 +62,7 @@ function isSaved(backup: Backup, target: string): boolean {
 /** Asks every reachable host, because a domain that was started with virsh has no claim. */
 async function hostOfProcess(deps: TaskDependencies, guest: GuestId): Promise<string | undefined> {
   const hosts = reachableHosts(deps);
-  const answers = await Promise.all(
-    hosts.map((host) => deps.moves.rpc.call(host, "guestDetails", { guests: [guest] })),
-  );
+  const answers = await Promise.all(hosts.map((host) => deps.rpc.call(host, "guestDetails", { guests: [guest] })));
   const { host: silent } = deps.ownership.mayRunOn(guest) ?? {};
   const active = hosts.find((_, index) => answers[index]?.items[0]?.active);
   return active ?? (silent === undefined || hosts.includes(silent) ? undefined : silent);

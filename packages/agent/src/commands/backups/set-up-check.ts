@@ -10,7 +10,7 @@ import { diskHost, missingMountAbove, mountPointOf } from "@berth/storage";
 import { BackupDirectory, rehearseBackup, requireScratch } from "@berth/storage/backups";
 import type * as z from "zod";
 import type { HostContext } from "../../core/host-context.ts";
-import type { Rpc } from "../../core/rpc.ts";
+import type { Caller } from "../../core/rpc.ts";
 import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
 import type { SettingsService } from "../../settings/settings-service.ts";
 import type { backupCalls } from "./backup-calls.ts";
@@ -18,7 +18,7 @@ import type { backupCalls } from "./backup-calls.ts";
 export interface SetUpDependencies extends Pick<HostContext, "home" | "config"> {
   readonly hypervisors: Pick<HostHypervisors, "connections">;
   readonly settings: Pick<SettingsService, "values" | "requireAuthentic">;
-  readonly jobRpc: Pick<Rpc<typeof backupCalls, "job-call", "job-answer">, "call" | "register">;
+  readonly rpc: Caller<typeof backupCalls>;
 }
 
 interface Store {
@@ -39,14 +39,14 @@ const mountRemedy = "Mount the same storage there on every host that runs guests
  * @returns a sentence for each host that has failed, which `anyway` has accepted @throws AgentError REFUSED
  */
 export async function checkSetUp(
-  { home, jobRpc }: SetUpDependencies,
+  { home, rpc }: SetUpDependencies,
   { plan: before }: Store,
   { setting, hosts, anyway }: { setting: FleetSetting; hosts: readonly HostId[]; anyway: boolean },
 ): Promise<readonly string[]> {
   const plan = planIn(setting);
   const stamp = plan.id ?? randomUUID();
   const ask = (host: HostId, action: Request["action"]): Promise<Result> =>
-    jobRpc.call(host, "checkBackups", { setting, stamp, action }).then(
+    rpc.call(host, "checkBackups", { setting, stamp, action }).then(
       (facts) => ({ ...facts, host }),
       (error: unknown) => ({ host, problem: `On ${host}: ${reasonOf(error)}.` }),
     );

@@ -113,7 +113,7 @@ async function reasonToKeep(
     // Only a record could tell which host's local file is the guest's.
     const name = here.path ?? source.place;
     for (const host of here.shared ? [] : guestHosts(deps).filter((each) => each !== self))
-      if ((await deps.moves.rpc.call(host, "hostHas", { kind: "file", name })).has)
+      if ((await deps.rpc.call(host, "hostHas", { kind: "file", name })).has)
         return `${guest} has not run with it, and ${host} has its own file of that name`;
     return undefined;
   }

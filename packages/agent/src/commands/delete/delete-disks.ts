@@ -106,7 +106,7 @@ export async function presenceOf(deps: TaskDependencies, guest: GuestId, hosts: 
   if (unasked !== undefined)
     return `${unasked} may still run ${guest}; if that machine is off, run \`berth confirm-dead ${unasked}\``;
   for (const host of hosts)
-    if ((await deps.moves.rpc.call(host, "guestDetails", { guests: [guest], fresh: true })).items.length > 0)
+    if ((await deps.rpc.call(host, "guestDetails", { guests: [guest], fresh: true })).items.length > 0)
       return `${host} still has a guest named ${guest}`;
   return undefined;
 }

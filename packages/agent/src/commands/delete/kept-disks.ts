@@ -7,14 +7,14 @@ import { isFound } from "@berth/records/disks";
 import type { RecordedDisk, StateRecord, StoredRecord } from "@berth/records/state-record";
 import type { DiskSource, InspectedDisk } from "@berth/storage";
 import { promiseOf } from "../../core/tasks.ts";
-import type { CallRequest, CallResponse } from "../../migration/calls.ts";
+import type { GuestRequest, GuestResponse } from "../../guests/guest-calls.ts";
 import { guestHosts, inspect, reachableHosts, type TaskDependencies } from "../shared/task-context.ts";
 
 /** Returns the disks on which a new guest of this name would start here instead of its own. */
 export async function keptDisks(
   deps: TaskDependencies,
-  { guest, isBuilt, isRelayed }: CallRequest<"keptDisks">,
-): Promise<CallResponse<"keptDisks">> {
+  { guest, isBuilt, isRelayed }: GuestRequest<"keptDisks">,
+): Promise<GuestResponse<"keptDisks">> {
   if (!deps.hypervisors.hasMemory()) return { recorded: [], files: [] };
   await recordRemoval(deps, guest);
   // The answer does not depend on this record, so a failure to make it is ignored.
@@ -49,7 +49,7 @@ async function isHomeLost(deps: TaskDependencies, record: StoredRecord): Promise
   if (home === deps.home.self) return !record.applied;
   if (!reachableHosts(deps).includes(home)) return false;
   const request = { guest: record.guest, isBuilt: false, isRelayed: true };
-  return (await deps.moves.rpc.call(home, "keptDisks", request)).hasRecord === false;
+  return (await deps.rpc.call(home, "keptDisks", request)).hasRecord === false;
 }
 
 function homeOf(deps: TaskDependencies, record: StateRecord): HostId | undefined {
@@ -71,7 +71,7 @@ async function remainingDisks(deps: TaskDependencies, record: StateRecord): Prom
   const remains = async ({ source, shared }: RecordedDisk) => {
     if (home !== undefined && !reachableHosts(deps).includes(home)) return true;
     if (!isHome && !shared && home !== undefined)
-      return (await deps.moves.rpc.call(home, "hostHas", { kind: "file", name: source.place })).has;
+      return (await deps.rpc.call(home, "hostHas", { kind: "file", name: source.place })).has;
     const [here] = (await inspect(deps, [source])) as [InspectedDisk];
     return isFound(here) || (isHome && here.mount !== (record.extension?.mounts?.[source.place] ?? here.mount));
   };

@@ -38,7 +38,7 @@ export async function fleetImageUsers(
   }));
   const subject = except === undefined ? paths.join(", ") : `the images of ${except}`;
   const ask = (host: string) =>
-    deps.moves.rpc.call(host, "imageUsers", { except, images }).catch((error: unknown) => {
+    deps.rpc.call(host, "imageUsers", { except, images }).catch((error: unknown) => {
       throw new AgentError(
         "OPERATION_INVALID",
         `a guest on ${host} might use ${subject}, and ${reasonOf(error)}; try again when every host answers`,

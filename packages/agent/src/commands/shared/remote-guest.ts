@@ -3,9 +3,8 @@ import { guestWord } from "@berth/model";
 import { disksOf } from "@berth/records/written-disks";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { NewGuest } from "../../converge/new-guest-schema.ts";
-import type { GuestDetails, GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
-import type { InspectionCall } from "../../guests/inspection-calls.ts";
-import type { CallRequest, CallResponse } from "../../migration/calls.ts";
+import type { GuestDetails, GuestRequest, GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
+import type { InspectionCall, InspectionRequest, InspectionResponse } from "../../guests/inspection-calls.ts";
 import { notFound, refusal } from "../../operations/host-checks.ts";
 import type { GuestItem } from "../../status/items/status-items.ts";
 import type { FleetAccess } from "../fleet-access.ts";
@@ -27,8 +26,8 @@ export async function definingHosts(guest: string, fleet: FleetAccess): Promise<
 /** A host's refusal has the exit code of the command's own refusals. */
 export function asRefusal(error: unknown): never {
   if (!(error instanceof AgentError && error.code === "OPERATION_INVALID")) throw error;
-  const isOld = error.condition === "CALL_UNKNOWN";
-  throw new AgentError("REFUSED", error.message, isOld ? { remedy: "Upgrade Berth on that host." } : {});
+  const remedy = error.condition === "CALL_UNKNOWN" ? "Upgrade Berth on that host." : error.remedy;
+  throw new AgentError("REFUSED", error.message, remedy === undefined ? {} : { remedy });
 }
 
 /** A guest on the host that runs it, or that ran it last. */
@@ -93,9 +92,9 @@ function mayBeJustDeleted(copy: GuestItem): boolean {
 export async function askHosts<Name extends InspectionCall>(
   fleet: FleetAccess,
   call: Name,
-  request: CallRequest<Name>,
+  request: InspectionRequest<Name>,
   only?: string,
-): Promise<ReadonlyMap<string, CallResponse<Name>>> {
+): Promise<ReadonlyMap<string, InspectionResponse<Name>>> {
   const ask = (host: string) =>
     fleet.inspect(host, call, request).then(
       (response) => [[host, response] as const],
@@ -105,7 +104,7 @@ export async function askHosts<Name extends InspectionCall>(
   return new Map((await Promise.all(hosts.map(ask))).flat());
 }
 
-type Needed = CallRequest<"hostHas">;
+type Needed = GuestRequest<"hostHas">;
 
 /** A host that does not respond is `unknown`. */
 export async function hostsLacking(needed: Needed, fleet: FleetAccess) {

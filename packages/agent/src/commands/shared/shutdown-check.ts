@@ -32,7 +32,7 @@ const judged: readonly Requirement["kind"][] = [
 export async function requireSafeShutdown(deps: TaskDependencies, guest: GuestId, next: XmlElement): Promise<void> {
   const owner = deps.ownership.guest(guest)?.claim?.owner;
   const host = reachableHosts(deps).find((each) => each === owner) ?? deps.home.self;
-  const answer = await deps.moves.rpc
+  const answer = await deps.rpc
     .call(host, "inspectShutdown", { guest, xml: writeXml(next) })
     .catch((error: unknown) => {
       if (conditionOf(error) !== "CALL_UNKNOWN") throw error;

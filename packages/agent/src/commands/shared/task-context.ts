@@ -9,12 +9,13 @@ import { type DiskSource, diskHost, type InspectedDisk, inspectDisks } from "@be
 import type { StartPreparer } from "../../converge/start-preparer.ts";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
+import type { Caller } from "../../core/rpc.ts";
 import type { Service } from "../../core/service.ts";
 import { promiseOf } from "../../core/tasks.ts";
 import { definedXml } from "../../guests/definitions/next-definition.ts";
-import type { GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
+import type { GuestTask, guestCalls, TaskPlan } from "../../guests/guest-calls.ts";
 import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
-import type { MigrationRpc } from "../../migration/migration-rpc.ts";
+import type { inspectionCalls } from "../../guests/inspection-calls.ts";
 import type { PoolService } from "../../pools/pool-service.ts";
 import type { DiskAccess } from "../../storage/disk-access.ts";
 import type { GuestMetadata } from "../../storage/records/guest-metadata.ts";
@@ -39,7 +40,7 @@ export interface TaskDependencies
   readonly exports: Omit<DiskExports, keyof Service>;
   readonly metadata: Pick<GuestMetadata, "installHistory" | "removeDefinition">;
   readonly rebuild: { readonly keeper: Pick<RebuildKeeper, "epochFloor" | "awaited" | "isUndecided" | "earlierGuest"> };
-  readonly moves: { readonly rpc: Pick<MigrationRpc, "call" | "register"> };
+  readonly rpc: Caller<typeof guestCalls & typeof inspectionCalls>;
 }
 
 export type TaskOf<Kind extends GuestTask["kind"]> = Extract<GuestTask, { readonly kind: Kind }>;
@@ -137,7 +138,7 @@ export interface DiskGuest extends Pick<TaskGuest, "deps" | "guest" | "jobId" | 
   readonly next: XmlElement;
 }
 
-/** The message reaches the operator through a call, which carries no separate remedy. */
+/** The message includes the remedy, since a peer of release 0.5.0 would not receive a separate one. */
 export function refusal(message: string): AgentError {
   return new AgentError("OPERATION_INVALID", message);
 }

@@ -3,6 +3,7 @@
  * Output is sent only on request, which gives end-to-end backpressure. The local API has the same calls.
  */
 import * as z from "zod";
+import { declareCalls } from "../../core/call-table.ts";
 
 export const consoleLimits = {
   sessions: 16,
@@ -23,25 +24,31 @@ const base64 = (bytes: number) => z.base64().max(4 * Math.ceil(bytes / 3));
 /** `closed`: the guest stopped or left. `taken`: another client used `force`. `expired`: the session is unknown. */
 const end = z.strictObject({ reason: z.enum(["closed", "taken", "expired"]), by: z.string().max(1_000).optional() });
 
-export const consoleCalls = {
-  open: [
-    z.strictObject({
-      guest: name,
-      operator: name,
-      device: z.enum(["serial", "vnc"]).optional(),
-      force: z.boolean().optional(),
-      /** The caller's previous session, which the owner may still have. */
-      replaces: session.optional(),
-    }),
-    z.strictObject({ session }),
-  ],
-  read: [z.strictObject({ session }), z.strictObject({ data: base64(consoleLimits.windowBytes), end: end.optional() })],
-  write: [
-    z.strictObject({ session, data: base64(consoleLimits.writeBytes) }),
-    z.strictObject({ accepted: z.boolean() }),
-  ],
-  close: [z.strictObject({ session }), z.strictObject({})],
-} as const;
+export const consoleCalls = declareCalls(
+  { timeoutMs: 15_000, endsIfPeer: "down" },
+  {
+    open: [
+      z.strictObject({
+        guest: name,
+        operator: name,
+        device: z.enum(["serial", "vnc"]).optional(),
+        force: z.boolean().optional(),
+        /** The caller's previous session, which the owner may still have. */
+        replaces: session.optional(),
+      }),
+      z.strictObject({ session }),
+    ],
+    read: [
+      z.strictObject({ session }),
+      z.strictObject({ data: base64(consoleLimits.windowBytes), end: end.optional() }),
+    ],
+    write: [
+      z.strictObject({ session, data: base64(consoleLimits.writeBytes) }),
+      z.strictObject({ accepted: z.boolean() }),
+    ],
+    close: [z.strictObject({ session }), z.strictObject({})],
+  },
+);
 
 export type ConsoleCall = keyof typeof consoleCalls;
 export type ConsoleRequest<Call extends ConsoleCall> = z.infer<(typeof consoleCalls)[Call][0]>;

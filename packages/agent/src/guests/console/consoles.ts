@@ -27,7 +27,6 @@ interface Dependencies
 
 /** Limit on concurrent calls: one read and one write per session, and one more for opening or closing. */
 const callsMax = 3 * consoleLimits.sessions;
-const timeoutMs = 15_000;
 /** Cost of an `open` for rate limiting, since it requires a synced audit entry. */
 const openBytes = 64 * 1024;
 const forwardedCodes: readonly AgentErrorCode[] = ["NOT_AUTHORISED", "OPERATION_INVALID", "REFUSED"];
@@ -36,7 +35,7 @@ export class Consoles implements Service {
   readonly handlers: NoticeHandlers;
   readonly #deps: Dependencies;
   readonly #server: ConsoleServer;
-  readonly #rpc: Rpc<typeof consoleCalls, "console-call", "console-answer">;
+  readonly #rpc: Rpc<typeof consoleCalls, "console-answer">;
   readonly #pacer = new Pacer(consoleLimits.bytesPerSecond);
   readonly #calls = { sent: 0, served: 0 };
 
@@ -51,14 +50,11 @@ export class Consoles implements Service {
       open: (request) => openGuestConsole(hypervisors.uriOf(request.guest), request, config),
       audit: (entry) => this.#audit(entry),
     });
-    this.#rpc = new Rpc(home.self, network, {
-      calls: consoleCalls,
+    this.#rpc = new Rpc(network, consoleCalls, {
       notices: ["console-call", "console-answer"],
-      options: () => ({ timeoutMs, endOnPeerDown: network }),
-      encodeResponse: (body) => ({ body }),
       encodeError(error) {
         const { code = "OPERATION_FAILED", remedy } = error instanceof AgentError ? error : {};
-        return { body: null, failure: { code, message: reasonOf(error).slice(0, 1_000), ...(remedy && { remedy }) } };
+        return { code, message: reasonOf(error).slice(0, 1_000), ...(remedy && { remedy }) };
       },
       decodeOutcome: (outcome, host) => this.#decodeOutcome(outcome, host),
       invalid: (part, call, sender) =>

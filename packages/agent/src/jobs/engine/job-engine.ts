@@ -9,6 +9,7 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import type { FleetAccess } from "../../commands/fleet-access.ts";
 import type { TaskDependencies } from "../../commands/shared/task-context.ts";
 import type { HostContext } from "../../core/host-context.ts";
+import type { Caller } from "../../core/rpc.ts";
 import type { Service } from "../../core/service.ts";
 import { promiseOf, realTimers } from "../../core/tasks.ts";
 import { hasQuorum } from "../../operations/host-checks.ts";
@@ -18,7 +19,7 @@ import { shortId } from "../../status/items/job-items.ts";
 import { guestItemsByName } from "../../status/views/fleet-guests.ts";
 import { reachabilityByHost } from "../../status/views/reachability.ts";
 import { abandonedStep } from "./abandoned-step.ts";
-import type { JobRpc } from "./job-rpc.ts";
+import type { jobCalls } from "./job-calls.ts";
 import { failureOf, type GuestJob, type JobStep } from "./job-schema.ts";
 import type { JobStore } from "./job-store.ts";
 import { JobTurn, type StepHandler } from "./job-turn.ts";
@@ -29,7 +30,7 @@ import { taskStep } from "./task-step.ts";
 interface Dependencies extends TaskDependencies, Pick<HostContext, "clock"> {
   readonly machine: Host;
   readonly fleet: FleetAccess;
-  readonly jobRpc: JobRpc;
+  readonly rpc: TaskDependencies["rpc"] & Caller<typeof jobCalls>;
   readonly jobStore: JobStore;
   readonly jobSigning: JobPusher;
   readonly guestTasks: { forgetSizes(): void };
@@ -43,7 +44,7 @@ export class JobEngine implements Service {
   readonly #problems = new Map<string, string>();
 
   constructor(deps: Dependencies, source: SnapshotSource) {
-    const { home, agent, clock, machine, protocol, jobStore, jobRpc } = deps;
+    const { home, agent, clock, machine, protocol, jobStore, rpc } = deps;
     const { replica, journal, peers } = jobStore;
     const tools = new JobToolList(agent.runDir);
     this.#deps = deps;
@@ -71,7 +72,7 @@ export class JobEngine implements Service {
       },
       report: (report) => this.#log(report),
     });
-    jobRpc.register({
+    rpc.register({
       read: (_from, { id }) => ({
         ...replica.entries.get(id),
         progress: this.#engine.mayBeWorking(id) ? (this.#turns.get(id)?.progress ?? {}) : undefined,

@@ -19,6 +19,7 @@ import type { JobPlan } from "../../commands/job-plan.ts";
 import { type JobApi, type JobRequest, planJob } from "../../commands/plan-job.ts";
 import type { TaskDependencies } from "../../commands/shared/task-context.ts";
 import { taskRowOf } from "../../commands/task-table.ts";
+import type { Caller } from "../../core/rpc.ts";
 import { promiseOf } from "../../core/tasks.ts";
 import { checkJob, requireJobQuorum } from "../../operations/check-request.ts";
 import { refuseDuringJob } from "../../operations/guest-checks.ts";
@@ -26,9 +27,9 @@ import { notFound, refusal } from "../../operations/host-checks.ts";
 import { anonymous, type Operations } from "../../operations/operations.ts";
 import { type JobItem, shortId } from "../../status/items/job-items.ts";
 import { requireDeliverable, whyOutdated } from "../policy-edits/push-checks.ts";
+import type { jobCalls } from "./job-calls.ts";
 import type { JobEngine } from "./job-engine.ts";
 import type { JobList } from "./job-list.ts";
-import type { JobRpc } from "./job-rpc.ts";
 import { type GuestJob, jobItem } from "./job-schema.ts";
 import type { JobSigning } from "./job-signing.ts";
 import type { JobStore } from "./job-store.ts";
@@ -36,7 +37,7 @@ import type { JobStore } from "./job-store.ts";
 interface Dependencies extends TaskDependencies {
   readonly fleet: FleetAccess;
   readonly operations: Pick<Operations, "audit" | "auditRefusal">;
-  readonly jobRpc: JobRpc;
+  readonly rpc: TaskDependencies["rpc"] & Caller<typeof jobCalls>;
   readonly jobStore: JobStore;
   readonly jobList: JobList;
   readonly jobSigning: JobSigning;
@@ -48,7 +49,7 @@ export class JobRequests implements JobApi {
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
-    deps.jobRpc.register({
+    deps.rpc.register({
       start: async (from, { job }) => ({ job: await this.accept(job, from) }),
       cancel: (from, { id }) => {
         const job = this.#find(id);
@@ -69,7 +70,7 @@ export class JobRequests implements JobApi {
   }
 
   async submit(request: JobRequest): Promise<JobItem> {
-    const { home, jobRpc, jobStore } = this.#deps;
+    const { home, rpc, jobStore } = this.#deps;
     const earlier = jobStore.replica.get(request.id ?? idIn(request.plan) ?? "");
     if (earlier !== undefined) {
       if (earlier.command === commandText(request.command)) return this.get(earlier.id);
@@ -82,7 +83,7 @@ export class JobRequests implements JobApi {
     if (jobStore.replica.get(job.id) !== undefined) return this.get(job.id);
     const host = (job.steps.some(({ task }) => task !== undefined) && plan.host) || home.self;
     if (host !== home.self) await this.#audit(job, home.self, `ask ${host} to `);
-    const { job: started } = await jobRpc.call(host, "start", { job });
+    const { job: started } = await rpc.call(host, "start", { job });
     await jobStore.learn(started);
     return jobItem(started);
   }
@@ -105,7 +106,7 @@ export class JobRequests implements JobApi {
   }
 
   async cancel(id: string, { operator = anonymous, force = false }: Parameters<JobApi["cancel"]>[1]): Promise<JobItem> {
-    const { home, jobRpc, jobStore, operations } = this.#deps;
+    const { home, rpc, jobStore, operations } = this.#deps;
     const { state } = await this.get(id);
     const job = this.#find(id);
     const act = `${force ? "give up" : "cancel"} job ${shortId(job)}: ${job.command}`;
@@ -119,7 +120,7 @@ export class JobRequests implements JobApi {
         await promiseOf(
           jobStore.journal.write({ ...job, serial: job.serial + 1, phase: "failed", failure, isDismissed: true }),
         );
-      } else if (!isFinished(job)) await jobRpc.call(job.host, "cancel", { id: job.id });
+      } else if (!isFinished(job)) await rpc.call(job.host, "cancel", { id: job.id });
     });
     operations.audit(act, operator);
     return this.get(job.id);

@@ -21,7 +21,7 @@ export const voterRecordSchema = z.object({
   caughtUp: caughtUpSchema.optional(),
   hasLostJobs: z.literal(true).optional(),
 });
-export const failureSchema = z.object({
+const failureSchema = z.object({
   code: text,
   message: text,
   remedy: text.optional(),
@@ -136,10 +136,6 @@ export function failureOf(error: unknown): JobFailure {
   if (error instanceof StepDelayed) return { code: "OPERATION_FAILED", message: error.message, isPassing: true };
   if (!(error instanceof AgentError)) return { code: "OPERATION_FAILED", message: reasonOf(error) };
   return { code: error.code, message: reasonOf(error), remedy: error.remedy, isFinal: finalCodes.includes(error.code) };
-}
-
-export function errorOf({ code, message, remedy }: JobFailure): AgentError {
-  return new AgentError(code as AgentErrorCode, message, remedy === undefined ? {} : { remedy });
 }
 
 /** Makes a refusal count as a passing failure, after which the job waits. */

@@ -4,23 +4,24 @@ import type { FleetAccess } from "../../commands/fleet-access.ts";
 import type { GuestTasks } from "../../commands/guest-tasks.ts";
 import { type InspectionDependencies, serveInspections } from "../../commands/inspections.ts";
 import type { HostContext } from "../../core/host-context.ts";
+import type { Caller } from "../../core/rpc.ts";
 import { authoriseCallTo } from "../../operations/check-request.ts";
 import type { FleetDetails } from "../../operations/fleet-details.ts";
 import type { Operations, SnapshotSource } from "../../operations/operations.ts";
 import type { PolicySigning } from "../../operations/policy-signing.ts";
 import { guestItems } from "../../status/views/fleet-guests.ts";
 import { claimItems, hostItems } from "../../status/views/fleet-hosts.ts";
+import type { jobCalls } from "./job-calls.ts";
 import { JobEngine } from "./job-engine.ts";
 import { JobList } from "./job-list.ts";
 import { JobRequests } from "./job-requests.ts";
-import type { JobRpc } from "./job-rpc.ts";
 import { JobSigning } from "./job-signing.ts";
 import { JobStore } from "./job-store.ts";
 
 interface Dependencies extends InspectionDependencies, Pick<HostContext, "network" | "clock"> {
   readonly machine: Host;
   readonly store: Pick<RecordStore, "load">;
-  readonly jobRpc: JobRpc;
+  readonly rpc: InspectionDependencies["rpc"] & Caller<typeof jobCalls>;
   readonly operations: Operations;
   readonly guestTasks: GuestTasks;
   readonly details: FleetDetails;
@@ -41,12 +42,12 @@ export function createJobServices(deps: Dependencies, source: SnapshotSource) {
     list: parts.jobList,
     store: parts.jobStore,
     signing: parts.jobSigning,
-    services: [parts.jobRpc, parts.jobStore, parts.jobSigning, jobEngine],
+    services: [parts.jobStore, parts.jobSigning, jobEngine],
   };
 }
 
 function ownFleetAccess(
-  { backups, details, moves, operations, policySigning }: Dependencies,
+  { backups, details, rpc, operations, policySigning }: Dependencies,
   source: SnapshotSource,
 ): FleetAccess {
   return {
@@ -59,11 +60,11 @@ function ownFleetAccess(
     details: (guest) => details.of([guest], source.snapshot(), { maxAgeMs: 0, waitMs: 0 }),
     async guestCall(host, call, request) {
       authoriseCallTo(host, source.rollout?.() ?? source.snapshot());
-      return moves.rpc.call(host, call, request);
+      return rpc.call(host, call, request);
     },
     async inspect(host, call, request) {
       authoriseCallTo(host, source.rollout?.() ?? source.snapshot());
-      return moves.rpc.call(host, call, request);
+      return rpc.call(host, call, request);
     },
     operate: (request) => operations.submit(request),
     signPolicy: (policy) => policySigning.request(policy),

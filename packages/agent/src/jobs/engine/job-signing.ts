@@ -14,10 +14,11 @@ import { writeFileAtomicallyAsync } from "@berth/runtime/state/atomic-file";
 import type { FleetAccess } from "../../commands/fleet-access.ts";
 import type { Right } from "../../commands/guest-command.ts";
 import type { HostContext, Membership } from "../../core/host-context.ts";
+import type { Caller } from "../../core/rpc.ts";
 import type { PushedPolicy } from "../../status/items/job-items.ts";
 import { reachabilityByHost } from "../../status/views/reachability.ts";
 import { EditPusher } from "./edit-pusher.ts";
-import type { JobRpc } from "./job-rpc.ts";
+import type { jobCalls } from "./job-calls.ts";
 import { asPassing, type GuestJob, jobSchema } from "./job-schema.ts";
 import { grantLifetimeMs, type JobStore } from "./job-store.ts";
 import type { JobPusher } from "./policy-steps.ts";
@@ -25,7 +26,7 @@ import type { JobPusher } from "./policy-steps.ts";
 interface Dependencies extends Pick<HostContext, "agent" | "config" | "home"> {
   readonly membership: Membership;
   readonly fleet: FleetAccess;
-  readonly jobRpc: JobRpc;
+  readonly rpc: Caller<typeof jobCalls>;
   readonly jobStore: Pick<JobStore, "learn">;
 }
 
@@ -38,7 +39,7 @@ export class JobSigning implements JobPusher {
   constructor(deps: Dependencies) {
     this.#deps = deps;
     this.#pusher = new EditPusher(deps.config, deps.fleet);
-    deps.jobRpc.register({
+    deps.rpc.register({
       mayPush: (from, { job }) => this.#requireEntitled(from, job).then(() => ({})),
       push: async (from, { job }) => {
         await this.#requireEntitled(from, job);
@@ -88,7 +89,7 @@ export class JobSigning implements JobPusher {
     const reasons: string[] = [];
     for (const host of new Set([job.origin, ...signers, snapshot.self])) {
       try {
-        await this.#deps.jobRpc.call(host, "mayPush", { job });
+        await this.#deps.rpc.call(host, "mayPush", { job });
         return host;
       } catch (error) {
         if (host === job.origin || signers.includes(host)) reasons.push(reasonOf(error));
@@ -98,15 +99,14 @@ export class JobSigning implements JobPusher {
   }
 
   push(host: HostId, job: GuestJob): Promise<PushedPolicy> {
-    return this.#deps.jobRpc.call(host, "push", { job });
+    return this.#deps.rpc.call(host, "push", { job });
   }
 
   async find(host: HostId, job: GuestJob): Promise<PushedPolicy | undefined> {
     const unknown = (error: unknown) =>
       asPassing(`it needs the signer, which may have signed the deletion: ${reasonOf(error)}`);
     return (
-      (await this.#pusher.stored(job)) ??
-      (await this.#deps.jobRpc.call(host, "findPush", { job }).catch(unknown)).pushed
+      (await this.#pusher.stored(job)) ?? (await this.#deps.rpc.call(host, "findPush", { job }).catch(unknown)).pushed
     );
   }
 

@@ -12,19 +12,20 @@ import type { StartCheck } from "@berth/records/start/start-check";
 import { all, attempt, run } from "@berth/records/task";
 import { writeFileAtomicallyAsync } from "@berth/runtime/state/atomic-file";
 import type { HostContext, Membership } from "../../core/host-context.ts";
+import type { Caller } from "../../core/rpc.ts";
 import type { Service } from "../../core/service.ts";
 import { promiseOf, realTimers, taskOf } from "../../core/tasks.ts";
 import { finishedStep, neededJobs } from "./created-files.ts";
+import type { jobCalls } from "./job-calls.ts";
 import { jobPath, openJobFiles } from "./job-files.ts";
 import { jobPeers } from "./job-peers.ts";
-import type { JobRpc } from "./job-rpc.ts";
 import type { GuestJob, JobProgress } from "./job-schema.ts";
 
 interface Dependencies extends Pick<HostContext, "home" | "ownership" | "eventLog" | "policy"> {
   readonly store: Pick<RecordStore, "load">;
   readonly startCheck: Pick<StartCheck, "recordOf">;
   readonly membership: Membership;
-  readonly jobRpc: JobRpc;
+  readonly rpc: Caller<typeof jobCalls>;
 }
 
 export const listedMs = 86_400_000;
@@ -42,7 +43,7 @@ export class JobStore implements Service {
   #prunedMs = performance.now();
 
   constructor(deps: Dependencies) {
-    const { home, store, membership, ownership, eventLog, jobRpc } = deps;
+    const { home, store, membership, ownership, eventLog, rpc } = deps;
     const { self, stateDir } = home;
     const files = openJobFiles(
       stateDir,
@@ -54,7 +55,7 @@ export class JobStore implements Service {
     );
     this.#deps = deps;
     this.self = self;
-    this.peers = jobPeers(self, membership, jobRpc);
+    this.peers = jobPeers(self, membership, rpc);
     this.replica = new JobReplica(files.entries, (entry) =>
       taskOf(async () => {
         await files.ready();
@@ -78,7 +79,7 @@ export class JobStore implements Service {
       config: () => ownership.standing().config,
       stored: (job) => (isFinished(job) ? { ...job, steps: job.steps.map(finishedStep) } : job),
     });
-    jobRpc.register({
+    rpc.register({
       vote: (_from, { job, promise }) => promiseOf(this.#voter.vote(job, promise)),
       unfinished: () => ({ ids: this.unfinished.map(({ id }) => id) }),
       list: (_from, { afterId }) => this.#voter.list(afterId),
@@ -96,7 +97,7 @@ export class JobStore implements Service {
 
   /** Fetches a host's version of a job. Returns its progress if that host is working on it. */
   async fetch(host: HostId, id: string): Promise<JobProgress | undefined> {
-    const { job, progress } = await this.#deps.jobRpc.call(host, "read", { id });
+    const { job, progress } = await this.#deps.rpc.call(host, "read", { id });
     if (job !== undefined && host !== this.self) await this.learn(job);
     return progress;
   }

@@ -8,11 +8,11 @@ import type { MemberStatus, PeerNetwork } from "@berth/p2p/peer-network";
 import { randomId } from "@berth/p2p/requests";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { MoveSettings } from "@berth/runtime/config/move-settings";
-import type { MigrationEndpoint } from "../calls.ts";
-import type { MigrationRpc } from "../migration-rpc.ts";
+import { isPeerLost } from "../../core/lost-peers.ts";
+import type { Caller } from "../../core/rpc.ts";
+import type { MigrationEndpoint, moveCalls } from "../calls.ts";
 import { DirectStreams } from "./direct-streams.ts";
 import type { Tunnel } from "./link-ends.ts";
-import { isPeerLost } from "./lost-peers.ts";
 import { MoveLink } from "./move-link.ts";
 
 export interface FleetLinksInit {
@@ -71,12 +71,12 @@ export class FleetLinks {
   }
 
   /** Tests the link to a host, to detect a firewall before any guest is affected. */
-  testLink(to: HostId, rpc: MigrationRpc): Promise<Obstacle | undefined> {
+  testLink(to: HostId, rpc: Caller<typeof moveCalls>): Promise<Obstacle | undefined> {
     return cachedTrial(this.#trials, to, () => this.#try(to, rpc));
   }
 
   /** Tests the direct transport to a host. @returns the reason, if any, why it cannot be used */
-  tryDirect(to: HostId, rpc: MigrationRpc): Promise<string | undefined> {
+  tryDirect(to: HostId, rpc: Caller<typeof moveCalls>): Promise<string | undefined> {
     return cachedTrial(this.#directTrials, to, () => this.#tryDirect(to, rpc));
   }
 
@@ -94,7 +94,7 @@ export class FleetLinks {
     void this.direct.closeAll();
   }
 
-  async #tryDirect(to: HostId, rpc: MigrationRpc): Promise<string | undefined> {
+  async #tryDirect(to: HostId, rpc: Caller<typeof moveCalls>): Promise<string | undefined> {
     const id = randomId();
     const endpoint = await rpc.call(to, "knockDirect", { id }).catch(reasonOf);
     if (typeof endpoint === "string") return endpoint;
@@ -106,7 +106,7 @@ export class FleetLinks {
     );
   }
 
-  async #try(to: HostId, rpc: MigrationRpc): Promise<Obstacle | undefined> {
+  async #try(to: HostId, rpc: Caller<typeof moveCalls>): Promise<Obstacle | undefined> {
     const id = randomId();
     const endpoint = await rpc.call(to, "knock", { id });
     const failure = await this.dial(id, to, endpoint, {}).then(() => undefined, reasonOf);

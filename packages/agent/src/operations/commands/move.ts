@@ -17,7 +17,7 @@ export const move = operation({
     }
     return { steps: [] };
   },
-  migration: { call: "start", execute: (command, requests) => requests.start(command) },
+  migration: { call: "startMoves", execute: (command, requests) => requests.start(command) },
 });
 
 export const cancelMove = operation({
@@ -30,7 +30,7 @@ export const cancelMove = operation({
     if (host === snapshot.self) requireOwnedHere(guest, undefined, snapshot);
     return { steps: [] };
   },
-  migration: { call: "cancel", execute: ({ guest }, requests) => requests.cancel(guest) },
+  migration: { call: "cancelMove", execute: ({ guest }, requests) => requests.cancel(guest) },
 });
 
 /** The check that precedes the owner's migration plan. That plan queries the hypervisors and reports any hold. */

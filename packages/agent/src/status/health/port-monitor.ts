@@ -9,15 +9,36 @@ import type { MemberStatus } from "@berth/p2p/peer-network";
 import { randomId } from "@berth/p2p/requests";
 import { AgentError } from "@berth/runtime/agent-error";
 import { Semaphore } from "@berth/runtime/process/semaphore";
+import { z } from "zod";
+import { declareCalls, hostCallDefaults } from "../../core/call-table.ts";
 import type { HostContext, Membership } from "../../core/host-context.ts";
+import type { Caller } from "../../core/rpc.ts";
 import { retainMembers, type Service } from "../../core/service.ts";
-import type { MigrationService } from "../../migration/migration-service.ts";
+import type { moveCalls } from "../../migration/calls.ts";
 import type { PortFaultItem } from "../items/peer-items.ts";
 import type { LeaseChannelMonitor } from "./lease-channel-monitor.ts";
 
+const faultSchema = z.object({
+  purpose: z.enum(["peers", "lease", "join", "migration"]),
+  port: z.number().int(),
+  /** It is no enum, because later releases may add codes. */
+  code: z.string().max(128).optional(),
+  isFirewall: z.boolean(),
+  text: z.string().max(1_000),
+});
+
+export const portCalls = declareCalls(hostCallDefaults, {
+  /** Asks the peer to probe the caller's ports, for `berth doctor`. */
+  probePorts: [
+    z.object({}),
+    z.object({ isProbed: z.boolean(), faults: z.array(faultSchema).max(8) }),
+    { timeoutMs: 15_000 },
+  ],
+});
+
 interface Dependencies extends Pick<HostContext, "home" | "agent" | "clock" | "network"> {
   readonly membership: Membership;
-  readonly moves: Pick<MigrationService, "rpc">;
+  readonly rpc: Caller<typeof portCalls & typeof moveCalls>;
   readonly leaseChannel: Pick<LeaseChannelMonitor, "blocked">;
 }
 
@@ -58,7 +79,7 @@ export class PortMonitor implements Service {
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
-    dependencies.moves.rpc.register({ probePorts: (from) => this.#probeFor(from) });
+    dependencies.rpc.register({ probePorts: (from) => this.#probeFor(from) });
   }
 
   get faults(): readonly PortFault[] {
@@ -97,7 +118,7 @@ export class PortMonitor implements Service {
         const { hostId } = peer.member;
         const probes = await this.#probe(peer);
         // Sent after the probes, so that a response proves that the peer was alive during them.
-        const response = await this.#deps.moves.rpc.call(hostId, "probePorts", {}).catch(unanswered);
+        const response = await this.#deps.rpc.call(hostId, "probePorts", {}).catch(unanswered);
         if (response === undefined && peer.state === "up") return { faults: [] };
         const inbound = (response?.faults ?? []).map((fault) => ({
           ...fault,
@@ -147,7 +168,7 @@ export class PortMonitor implements Service {
 
   /** The requesting peer opens its migration port for this, so that a firewall's forged reset is detected too. */
   async #probeFor(host: HostId) {
-    const { rpc } = this.#deps.moves;
+    const { rpc } = this.#deps;
     const peer = this.#peer(host);
     const endpoints = peer === undefined ? [] : await endpointsOfPeer(peer);
     if (peer === undefined || endpoints.length === 0) return { isProbed: false, faults: [] };

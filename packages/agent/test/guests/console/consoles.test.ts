@@ -35,6 +35,7 @@ function connectedCaller({ state = "up", isSupported = true } = {}): Consoles {
   const hosts = new Map<string, Consoles>();
   for (const { hostId } of members) {
     const network = {
+      self: hostId,
       members: () => members.map((member) => ({ member, state })),
       onPeerDown: () => () => {},
       sendNotice(to: string, notice: Parameters<typeof deliver>[2]) {

@@ -16,7 +16,7 @@ test.each([
   const handlers = { signPolicy: async (_from: string, _request: object) => {} };
   const rpc = { register: (added: object) => Object.assign(handlers, added) };
   new PolicySigning(
-    { agent: { signForMembers }, home: {}, moves: { rpc } } as never,
+    { agent: { signForMembers }, home: {}, rpc } as never,
     { snapshot: () => ({ members: { members } }) } as never,
   );
   await expect(handlers.signPolicy(from, {})).rejects.toThrow(reason);

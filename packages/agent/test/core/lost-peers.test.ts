@@ -1,6 +1,6 @@
 import { EventEmitter } from "node:events";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { isPeerLost, lastingPeerDowns } from "../../src/migration/link/lost-peers.ts";
+import { isPeerLost, lastingPeerDowns } from "../../src/core/lost-peers.ts";
 
 test.each([
   ["returns on the same connection", { isSameLink: true }, 0],
