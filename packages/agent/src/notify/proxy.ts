@@ -35,5 +35,5 @@ export function hostOf({ hostname }: URL): string {
 }
 
 export function portOf({ port, protocol }: URL): number {
-  return Number(port || { "https:": 443, "http:": 80 }[protocol] || 1080);
+  return Number(port || (protocol === "https:" ? 443 : 80));
 }

@@ -80,6 +80,21 @@ test.each([
   expect(requested).toEqual([address]);
 });
 
+test("a server's name that is too long for SOCKS fails only its request", async () => {
+  vi.stubEnv("all_proxy", `socks5h://${(await socksProxy()).server}`);
+  const lookup = vi
+    .spyOn(dns, "lookup")
+    .mockImplementation((...all) => (all.at(-1) as (error: Error) => void)(new Error("no such name")));
+  onTestFinished(() => lookup.mockRestore());
+  expect(await outcomeOf(`http://${"name.".repeat(60)}invalid/`)).toContain("more than 255 bytes");
+});
+
+test("a SOCKS proxy may have an IPv6 address", async () => {
+  const { server } = await socksProxy();
+  vi.stubEnv("all_proxy", `socks5://${server.replace("127.0.0.1", "[::ffff:127.0.0.1]")}`);
+  expect(await outcomeOf(await receiver(200))).toBe("as configured");
+});
+
 test("the server's certificate is verified through a SOCKS proxy", async () => {
   const certificate = hostCertificate(generateKeyPairSync("ed25519").privateKey);
   const trusted = getCACertificates("default");
@@ -91,7 +106,9 @@ test("the server's certificate is verified through a SOCKS proxy", async () => {
   const lookup = vi.spyOn(dns, "lookup").mockImplementation(() => {});
   onTestFinished(() => lookup.mockRestore());
   expect(await outcomeOf(`https://berth:${port}/`)).toBe("as configured");
-  expect(await outcomeOf(`https://0.0.0.0:${port}/`)).toMatch(/through the proxy in https_proxy: .*does not match/);
+  expect(await outcomeOf(`https://0.0.0.0:${port}/`)).toMatch(
+    /through the proxy in https_proxy: .*IP: 0.0.0.0 is not in/,
+  );
 });
 
 const httpProxy = async (listener: RequestListener) =>
@@ -105,10 +122,20 @@ test.each<[string, () => Promise<string> | string]>([
   ],
   [" refused the request with status 502", () => httpProxy(responding(502, { "proxy-status": "a; error=dns_error" }))],
   [", or the server behind it, responded with status 403", () => httpProxy(responding(403))],
-  [" rejected the user name", async () => `socks5://ann:hunter2@${(await socksProxy({ password: "other" })).server}`],
-  [" demands credentials", async () => `socks5://${(await socksProxy({ password: "other" })).server}`],
-  [" did not connect to the server: its rules", async () => `socks5://${(await socksProxy({ status: 2 })).server}`],
-  [" closed the connection", async () => `socks5://127.0.0.1:${await listen(createServer((each) => each.end()))}`],
+  [
+    " failed: Socks5 Authentication failed",
+    async () => `socks5://ann:hunter2@${(await socksProxy({ password: "other" })).server}`,
+  ],
+  [" failed: Socks5 Authentication failed", async () => `socks5://${(await socksProxy({ password: "other" })).server}`],
+  [
+    " failed: Socks5 proxy rejected connection - NotAllowed",
+    async () => `socks5://${(await socksProxy({ status: 2 })).server}`,
+  ],
+  [" failed: Socket closed", async () => `socks5://127.0.0.1:${await listen(createServer((each) => each.end()))}`],
+  [
+    " cannot be given a name or password",
+    async () => `socks5://ann:${"hunter2".repeat(40)}@${(await socksProxy({ password: "other" })).server}`,
+  ],
   [" cannot be used, because its protocol", () => "socks4://ann:hunter2@127.0.0.1"],
   [" cannot be used, because its URL", () => "http://ann:hunter2@127.0.0.1:port"],
   [" cannot be used, because its URL", () => "http://ann:hunter2"],
@@ -124,7 +151,7 @@ test.each(["http", "socks5"])("a %s proxy that does not listen is named as the c
   const [url, server] = [await receiver(200), createServer()];
   vi.stubEnv("http_proxy", `${scheme}://127.0.0.1:${await listen(server)}`);
   await once(server.close(), "close");
-  expect(await outcomeOf(url)).toMatch(/^the proxy in http_proxy cannot be reached: .*ECONNREFUSED/);
+  expect(await outcomeOf(url)).toMatch(/^the proxy in http_proxy (cannot be reached|failed): .*ECONNREFUSED/);
 });
 
 test("a refused tunnel is the proxy's refusal, and its password arrives but is not shown", async () => {
