@@ -1,4 +1,5 @@
 /** Color never carries information that the text lacks. */
+import { styleText } from "node:util";
 
 export const colorModes = ["auto", "always", "never"] as const;
 export type ColorMode = (typeof colorModes)[number];
@@ -18,14 +19,14 @@ export function wantsColor(conditions: ColorConditions): boolean {
   return conditions.isTerminal && conditions.term !== "dumb";
 }
 
-const sequences = { red: 31, green: 32, yellow: 33, cyan: 36, bold: 1, dim: 2 } as const;
-export type Color = keyof typeof sequences;
+export type Color = "red" | "green" | "yellow" | "cyan" | "bold" | "dim";
 
 export type Painter = (color: Color | undefined, text: string) => string;
 
 export function painter(enabled: boolean): Painter {
   if (!enabled) return (_color, text) => text;
-  return (color, text) => (color === undefined || text === "" ? text : `\u001b[${sequences[color]}m${text}\u001b[0m`);
+  return (color, text) =>
+    color === undefined || text === "" ? text : styleText(color, text, { validateStream: false });
 }
 
 const colorByKeyword: Readonly<Record<string, Color>> = {

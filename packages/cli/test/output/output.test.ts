@@ -106,7 +106,7 @@ describe("lists", () => {
 
   it("color cells without affecting column alignment", () => {
     const text = renderTable(view.columns, items, { wide: true, headers: false, paint: painter(true) });
-    expect(text).toBe("shop-web1  \u001b[32mrunning\u001b[0m  -\ndb\\x1b     \u001b[31mfailed\u001b[0m   -\n");
+    expect(text).toBe("shop-web1  \u001b[32mrunning\u001b[39m  -\ndb\\x1b     \u001b[31mfailed\u001b[39m   -\n");
   });
 
   it("render nothing for an empty list", async () => {
