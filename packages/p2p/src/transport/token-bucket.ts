@@ -7,17 +7,19 @@
  */
 
 export interface RateLimit {
-  readonly burstBytes: number;
-  readonly bytesPerSecond: number;
+  readonly burst: number;
+  readonly perSecond: number;
+  /** Added to the cost of each `take`. */
+  readonly overhead?: number;
 }
 
-/** Rate limit for gossip. The burst covers about six updates each for a thousand guests. */
-const gossipRate: RateLimit = { burstBytes: 2 * 1024 * 1024, bytesPerSecond: 512 * 1024 };
-/** Allows a link 4,000 small messages per second, which use a fifth of a core. Claiming a thousand guests takes 40. */
-export const directRate: RateLimit = { burstBytes: 8 * 1024 * 1024, bytesPerSecond: 4 * 1024 * 1024 };
+/** Each frame costs this many bytes more than its size, so that a flood of tiny frames is limited too. */
+const overhead = 1024;
 
-/** Fixed cost charged per frame, so that a flood of tiny frames is limited too. */
-const frameBytes = 1024;
+/** Rate limit for gossip, in bytes. The burst covers about six updates each for a thousand guests. */
+const gossipRate: RateLimit = { burst: 2 * 1024 * 1024, perSecond: 512 * 1024, overhead };
+/** Allows a link 4,000 small messages per second, which use a fifth of a core. Claiming a thousand guests takes 40. */
+export const directRate: RateLimit = { burst: 8 * 1024 * 1024, perSecond: 4 * 1024 * 1024, overhead };
 
 export class TokenBucket {
   readonly #rate: RateLimit;
@@ -26,15 +28,15 @@ export class TokenBucket {
 
   constructor(rate: RateLimit = gossipRate) {
     this.#rate = rate;
-    this.#tokens = rate.burstBytes;
+    this.#tokens = rate.burst;
   }
 
-  take(bytes: number, nowMs: number): boolean {
+  take(amount: number, nowMs: number): boolean {
     const elapsedMs = Math.max(0, nowMs - (this.#readMs ?? nowMs));
     this.#readMs = nowMs;
-    const { burstBytes, bytesPerSecond } = this.#rate;
-    this.#tokens = Math.min(burstBytes, this.#tokens + (elapsedMs * bytesPerSecond) / 1_000);
-    const cost = bytes + frameBytes;
+    const { burst, perSecond, overhead = 0 } = this.#rate;
+    this.#tokens = Math.min(burst, this.#tokens + (elapsedMs * perSecond) / 1_000);
+    const cost = amount + overhead;
     if (cost > this.#tokens) return false;
     this.#tokens -= cost;
     return true;
