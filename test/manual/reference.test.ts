@@ -12,7 +12,7 @@ import { bundleCharsMax } from "@berth/p2p/schemas/policy-schema";
 import { jsonDepthMax, policyLengthMax } from "@berth/policy";
 import { fileSchema } from "@berth/runtime/config/config-file";
 import { plainDirectory } from "@berth/runtime/config/config-sources";
-import { fileLimits, formatSize } from "@berth/runtime/state/read-file";
+import { fileLimits, formatFileSize } from "@berth/runtime/state/read-file";
 import { storageBackends } from "@berth/storage";
 import { expect, it } from "vitest";
 import { eventMeanings } from "../../packages/agent/src/core/events/event-meanings.ts";
@@ -106,16 +106,16 @@ it("docs/api.md has every limit", async () => {
   const { bodyBytes, headerBytes, listItems, fields, depth } = requestLimits;
   const capital = (text: string) => text.replace(/^./, (letter) => letter.toUpperCase());
   const rows = [
-    ["Request body", `${formatSize(bodyBytes)}, ${listItems} list items, ${depth} levels`],
-    ["Path, query and headers", formatSize(headerBytes)],
+    ["Request body", `${formatFileSize(bodyBytes)}, ${listItems} list items, ${depth} levels`],
+    ["Path, query and headers", formatFileSize(headerBytes)],
     ["Fields per object or query", String(fields)],
-    ["Join request", formatSize(maxJoinRequestBytes)],
-    ["Language server message", formatSize(maxMessageBytes)],
-    ...Object.values(fileLimits).map(({ subject, bytes }) => [capital(subject), formatSize(bytes)]),
+    ["Join request", formatFileSize(maxJoinRequestBytes)],
+    ["Language server message", formatFileSize(maxMessageBytes)],
+    ...Object.values(fileLimits).map(({ subject, bytes }) => [capital(subject), formatFileSize(bytes)]),
     ["One policy file", `${policyLengthMax} characters`],
-    ["Pushed policy, unpacked", formatSize(unpackedMax)],
+    ["Pushed policy, unpacked", formatFileSize(unpackedMax)],
     ["Pushed policy, compressed", `${bundleCharsMax / 1e6} MB`],
-    ["XML", `${formatSize(xmlLengthMax)}, ${xmlDepthMax} levels`],
+    ["XML", `${formatFileSize(xmlLengthMax)}, ${xmlDepthMax} levels`],
     ["JSON and YAML data", `${jsonDepthMax} levels`],
   ];
   await expect(withTable(readFileSync(path, "utf8"), ["input", "limit"], rows)).toMatchFileSnapshot(path);

@@ -1,5 +1,5 @@
 import { Transform } from "node:stream";
-import { fileLimits, formatSize } from "@berth/runtime/state/read-file";
+import { fileLimits, formatFileSize } from "@berth/runtime/state/read-file";
 import { CliError } from "../core/cli-error.ts";
 
 /** Large enough for the largest policy file after JSON escaping. */
@@ -24,7 +24,8 @@ export function limitMessages(): Transform {
         if (!header.endsWith("\r\n\r\n")) continue;
         bodyLeft = Number(/^content-length:\s*(\d+)/im.exec(header)?.[1] ?? 0);
         header = "";
-        if (bodyLeft > maxMessageBytes) return done(refusal(`a message of ${formatSize(bodyLeft)}`, maxMessageBytes));
+        if (bodyLeft > maxMessageBytes)
+          return done(refusal(`a message of ${formatFileSize(bodyLeft)}`, maxMessageBytes));
       }
       done(null, chunk);
     },
@@ -32,7 +33,7 @@ export function limitMessages(): Transform {
 }
 
 function refusal(what: string, limit: number): CliError {
-  return new CliError("MESSAGE_TOO_LARGE", `${what} exceeds the limit of ${formatSize(limit)}`, {
+  return new CliError("MESSAGE_TOO_LARGE", `${what} exceeds the limit of ${formatFileSize(limit)}`, {
     remedy: "Check that the editor sends only policy files to this server, and restart it.",
   });
 }

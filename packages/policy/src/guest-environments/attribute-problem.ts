@@ -1,4 +1,4 @@
-import { type GuestAttribute, memoryKibSuspicious } from "@berth/model";
+import { formatSize, type GuestAttribute, memoryKibSuspicious } from "@berth/model";
 import { parseClassExpression } from "../class-expression/parse-class-expression.ts";
 import { parseInteger } from "../functions/number-text.ts";
 import { closestWord } from "../syntax/closest-word.ts";
@@ -87,14 +87,7 @@ function memoryProblems(text: string, kib: number, suffix: string): readonly Att
 }
 
 function sizeText(kib: number): string {
-  const units = ["KiB", "MiB", "GiB", "TiB"];
-  let value = kib;
-  let unit = 0;
-  while (value >= 1024 && unit < units.length - 1) {
-    value /= 1024;
-    unit += 1;
-  }
-  return `${Number(value.toFixed(1))} ${units[unit]}`;
+  return formatSize(kib * 1024, { unitMin: "KiB", unitMax: "TiB" });
 }
 
 function classProblems(attribute: GuestAttribute, text: string): readonly AttributeProblem[] {

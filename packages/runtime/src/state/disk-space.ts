@@ -1,4 +1,5 @@
 import { statfs } from "node:fs/promises";
+import { formatSize } from "@berth/model/units";
 
 export interface DiskSpace {
   readonly freeBytes: number;
@@ -40,5 +41,5 @@ export function spaceProblem(directory: string, space: DiskSpace): string | unde
 }
 
 function inMebibytes(bytes: number): string {
-  return `${Math.floor(bytes / mebibyte)} MiB`;
+  return formatSize(bytes, { unitMin: "MiB", unitMax: "MiB", round: Math.floor });
 }

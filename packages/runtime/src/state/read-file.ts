@@ -1,5 +1,6 @@
 /** All whole-file reads go through these type and size checks, so that no path can block or exhaust memory. */
 import { closeSync, constants, fstatSync, openSync, promises, readSync, type Stats, statSync } from "node:fs";
+import { formatSize } from "@berth/model/units";
 import { AgentError } from "../agent-error.ts";
 
 const mebibyte = 1024 ** 2;
@@ -69,8 +70,8 @@ export async function readBytesAsync(path: string, kind: FileKind): Promise<Buff
 }
 
 /** Formats a size, rounding up so that a size above a limit never looks equal to it. */
-export function formatSize(bytes: number): string {
-  return bytes < mebibyte ? `${Math.ceil(bytes / 1024)} KiB` : `${Math.ceil((bytes * 10) / mebibyte) / 10} MiB`;
+export function formatFileSize(bytes: number): string {
+  return formatSize(bytes, { unitMin: "KiB", unitMax: "MiB", round: Math.ceil });
 }
 
 function check(path: string, status: Stats, kind: FileKind, allowPipe: boolean): void {
@@ -87,11 +88,11 @@ function check(path: string, status: Stats, kind: FileKind, allowPipe: boolean):
 
 function tooLarge(path: string, kind: FileKind, size?: number): FileRefused {
   const { bytes, subject, remedy } = fileLimits[kind];
-  const found = size === undefined ? "it is" : `at ${formatSize(size)} it is`;
+  const found = size === undefined ? "it is" : `at ${formatFileSize(size)} it is`;
   return new FileRefused(
     path,
     "size",
-    `${found} larger than the limit of ${formatSize(bytes)} for ${subject}; ${remedy}`,
+    `${found} larger than the limit of ${formatFileSize(bytes)} for ${subject}; ${remedy}`,
   );
 }
 

@@ -1,4 +1,4 @@
-import { formatBytes } from "@berth/model";
+import { formatBytes, formatDuration } from "@berth/model";
 import { shortId } from "../../status/items/job-items.ts";
 import { isOpen, type OperationItem } from "../../status/items/operation-items.ts";
 import type { PoolItem } from "../../status/items/site-items.ts";
@@ -6,7 +6,7 @@ import type { HostItem } from "../../status/items/status-items.ts";
 import { jobOperation } from "../../status/views/operations.ts";
 import { actionSlot, bar, label, type Tone } from "./components.ts";
 import { compareNames, type DataTable } from "./data-table.ts";
-import { counted, formatDuration, html, type Part } from "./markup.ts";
+import { counted, html, type Part } from "./markup.ts";
 import { type PageFacts, usageOf } from "./page-facts.ts";
 
 const usedShare = (size: number | null, free: number | null) => (size && free !== null ? 1 - free / size : -1);
@@ -78,7 +78,10 @@ function hostStates(host: HostItem, guests: number): readonly (readonly [Tone, s
   if (host.state === "incompatible") return [["danger", "incompatible"]];
   if (host.state !== "up")
     return [
-      ["danger", host.age_seconds === null ? "never reached" : `unreachable ${formatDuration(host.age_seconds)}`],
+      [
+        "danger",
+        host.age_seconds === null ? "never reached" : `unreachable ${formatDuration(host.age_seconds, "rough")}`,
+      ],
       ...held,
     ];
   const notes = [
@@ -147,7 +150,7 @@ export function operationTable({ jobs, status }: PageFacts): DataTable<Operation
       {
         title: "Started",
         value: age,
-        cell: (row) => (row.started_at === null ? "" : `${formatDuration(age(row))} ago`),
+        cell: (row) => (row.started_at === null ? "" : `${formatDuration(age(row), "rough")} ago`),
       },
       {
         title: "Progress",

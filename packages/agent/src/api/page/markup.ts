@@ -55,13 +55,6 @@ export const sprite = html`<svg class="sprite" width="0" height="0" aria-hidden=
 <symbol id="i-note" viewBox="0 0 24 24"><circle cx="12" cy="12" r="11"/><path d="M12 11v6M12 6.6v.4"/></symbol>
 </svg>`;
 
-export function formatDuration(seconds: number): string {
-  const whole = Math.max(0, Math.round(seconds));
-  if (whole < 60) return `${whole} s`;
-  if (whole < 3600) return `${Math.floor(whole / 60)} min`;
-  return whole < 172_800 ? `${Math.floor(whole / 3600)} h` : `${Math.floor(whole / 86_400)} days`;
-}
-
 export function counted(count: number, noun: string): string {
   return `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
 }

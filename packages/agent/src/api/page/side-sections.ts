@@ -1,3 +1,4 @@
+import { formatDuration } from "@berth/model";
 import { awaitedDiskTag } from "../../converge/pass-report.ts";
 import { listed } from "../../status/findings/finding.ts";
 import { incidentItem, isIncident } from "../../status/incidents/incidents.ts";
@@ -5,7 +6,7 @@ import type { Outage } from "../../status/incidents/outages.ts";
 import type { PeerItem } from "../../status/items/status-items.ts";
 import { replicasText, stateText } from "../../status/views/replication.ts";
 import { bar, card, descriptions, heading, label, table } from "./components.ts";
-import { counted, formatDuration, html, type Markup, type Part, prose } from "./markup.ts";
+import { counted, html, type Markup, type Part, prose } from "./markup.ts";
 import type { PageFacts } from "./page-facts.ts";
 
 const hourMs = 3_600_000;
@@ -32,7 +33,7 @@ function renderOutage(outage: Outage, nowMs: number, isOpen: boolean): Markup {
     .slice(0, limits.beats)
     .map(({ ms, text }) => [`+${((ms - startMs) / 1000).toFixed(1)} s`, prose(text)] as const);
   const rest = outage.steps.length - steps.length;
-  return html`<details id="story-${startMs}"${isOpen && html` open`}><summary>${isIncident(outage) && outage.cause !== "shutdown" && label("warning", "incident")}${incidentItem(outage).title} <small>${formatDuration((nowMs - startMs) / 1000)} ago, <time datetime="${new Date(startMs).toISOString()}">${clock(startMs)}</time>${took}</small></summary>${descriptions(steps)}${more(rest)}</details>`;
+  return html`<details id="story-${startMs}"${isOpen && html` open`}><summary>${isIncident(outage) && outage.cause !== "shutdown" && label("warning", "incident")}${incidentItem(outage).title} <small>${formatDuration((nowMs - startMs) / 1000, "rough")} ago, <time datetime="${new Date(startMs).toISOString()}">${clock(startMs)}</time>${took}</small></summary>${descriptions(steps)}${more(rest)}</details>`;
 }
 
 export function connectivity({ peers, status: { lease } }: PageFacts): Markup {

@@ -1,3 +1,4 @@
+import { formatSize } from "@berth/model";
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
 
 export function noSpareCapacity({ status }: FindingInput): FindingResult | undefined {
@@ -33,5 +34,5 @@ export function overcommitted({ status }: FindingInput): FindingResult | undefin
 }
 
 function sizeText(bytes: number): string {
-  return bytes < 2 ** 30 ? `${Math.round(bytes / 2 ** 20)} MiB` : `${Number((bytes / 2 ** 30).toFixed(1))} GiB`;
+  return formatSize(bytes, { unitMin: "MiB", unitMax: "GiB" });
 }

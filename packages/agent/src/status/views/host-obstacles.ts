@@ -13,7 +13,7 @@ import { startCommand, stoppedOf, stoppedText } from "@berth/fleet/membership/st
 import { placementKey } from "@berth/host-policy/placement-key";
 import type { PolicyInForce } from "@berth/host-policy/policy-in-force";
 import { promisedMemoryKib } from "@berth/host-policy/promised-definition";
-import { type EnvironmentPromise, formatCount, formatPosition } from "@berth/model";
+import { type EnvironmentPromise, formatCount, formatPosition, formatSize } from "@berth/model";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ExplainStep } from "../items/status-items.ts";
 import { admissionOf } from "./admission.ts";
@@ -107,7 +107,7 @@ export function votersText({ claims: { votersHeard, votersNeeded } }: AgentSnaps
 }
 
 export function mebibytes(kib: number): string {
-  return `${Math.floor(kib / 1024)} MiB`;
+  return formatSize(kib * 1024, { unitMin: "MiB", unitMax: "MiB", round: Math.floor });
 }
 
 function neededKib(promise: EnvironmentPromise | undefined): number {
