@@ -59,6 +59,14 @@ groups:
           summary: "Hosts without an agent (fleet {{ $labels.fleet }})"
           description: "Read why the agent fails, and start it again. Until then its guests cannot be restarted, stopped or moved. `berth status` has the details."
           runbook: "docs/troubleshooting.md#agent_down"
+      - alert: BerthHostOutdated
+        expr: 'max by (fleet) (berth_finding{code="HOST_OUTDATED",level!="itself"}) > 0'
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Hosts with an outdated release (fleet {{ $labels.fleet }})"
+          description: "Install release 0.5.0 there, and then this one. A host without a lease pauses its guests. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#host_outdated"
       - alert: BerthGuestUnseen
         expr: 'max by (fleet) (berth_finding{code="GUEST_UNSEEN",level!="itself"}) > 0'
         for: 2m
