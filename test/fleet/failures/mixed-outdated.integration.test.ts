@@ -35,7 +35,11 @@ describe.each(["lease", "gossip"])("with guests in %s mode", (mode) => {
   const executing = (host: string) => intervalsOn(host).flatMap(({ guest, toMs }) => (toMs === undefined ? guest : []));
 
   it("a host of release 0.4.0 is refused and reported, and no guest runs twice", async () => {
-    await found(outdatedCheckout, "lan", mode === "gossip" ? { guest_defaults: { mode: "gossip", on_isolated: "run" } } : {});
+    await found(
+      outdatedCheckout,
+      "lan",
+      mode === "gossip" ? { guest_defaults: { mode: "gossip", on_isolated: "run" } } : {},
+    );
     if (guestHosts("h1").get("web1") !== "h3")
       await expect.poll(() => berth("h1", "move", "web1", "--to", "h3", "--boot"), waitOptions).toBeDefined();
     await expect.poll(() => executing("h3"), waitOptions).toContain("web1");
