@@ -7,5 +7,5 @@ import { buildBundle } from "../../build/bundle.ts";
 it("bundles the SOCKS client, because a release has no installed packages", async () => {
   const dist = join(testDirectory(), "dist");
   expect(await buildBundle(dist)).toBe(true);
-  expect(readFileSync(join(dist, "sources.json"), "utf8")).toContain("node_modules/socks-proxy-agent/");
+  expect(readFileSync(join(dist, "sbom.cdx.json"), "utf8")).toContain("socks-proxy-agent");
 });
