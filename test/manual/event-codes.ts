@@ -4,7 +4,9 @@ import { join } from "node:path";
 import { nameOf, type SyntaxNode, sourceFile, walk } from "../repo/tidy/source-file.ts";
 
 export function loggedCodes(): readonly string[] {
-  const paths = globSync(join(import.meta.dirname, "../../packages/{agent,claims,dead-man,records}/src/**/*.ts"));
+  const paths = globSync(
+    join(import.meta.dirname, "../../packages/{agent,claims,dead-man,fleet,host-policy,records}/src/**/*.ts"),
+  );
   const texts = paths.map((path) => readFileSync(path, "utf8")).filter((text) => /\blevel\b/.test(text));
   return [...new Set(texts.flatMap(codesIn))].sort();
 }

@@ -104,7 +104,9 @@ function storesIn(path: string): string[] {
 
 test("each store is assigned to one row of the table of lifetimes", () => {
   const found = new Set(
-    globSync("packages/{claims,records,dead-man,agent,p2p}/src/**/*.ts", { cwd: root }).flatMap(storesIn),
+    globSync("packages/{claims,records,dead-man,fleet,host-policy,agent,p2p}/src/**/*.ts", { cwd: root }).flatMap(
+      storesIn,
+    ),
   );
   const assigned = Object.values(stores).flatMap((names) => names.trim().split(/\s+/));
   const remedy = "decide what happens to a new store when its name is used again, and list it in this file";

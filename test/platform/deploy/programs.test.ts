@@ -49,7 +49,9 @@ it("the table of programs has every program that an installed script runs", () =
 });
 
 it("the table of programs has every program that the sources run", () => {
-  const files = globSync("packages/{agent,cli,drivers,p2p,runtime,storage}/src/**/*.ts", { cwd: checkout });
+  const files = globSync("packages/{agent,cli,drivers,fleet,host-policy,p2p,runtime,storage}/src/**/*.ts", {
+    cwd: checkout,
+  });
   const direct = /(?<![#.])\b(?:spawn|spawnSync|execFile|execFileSync|run)\(\s*"([\w-]+)"|#tool\("([\w-]+)"/g;
   const asList =
     /(?:\brun(?:Tool)?\(|\b(?:runProbe|runCephTool)\([\w", ]*|\bcommand(?::| =) )\[\s*(?:\.\.\.\[)?(?:"env", )?"([\w-]+)"/g;
