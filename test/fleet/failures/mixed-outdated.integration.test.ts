@@ -50,7 +50,7 @@ describe.each(["lease", "gossip"])("with guests in %s mode", (mode) => {
       .toMatch(/^1 .*a release before 0\.5\.0 on h2, h3/);
 
     for (const host of ["h1", "h2"]) await upgrade(host, thisCheckout);
-    await expect.poll(() => berth("h1", "status"), waitOptions).toContain("h3 runs a release that is too old");
+    await expect.poll(() => berth("h1", "status"), waitOptions).toContain("h3 gets no votes, leases or commands");
     expect(() => berth("h1", "confirm-dead", "h3", "--i-have-fenced", "h3", "--operator", "ops")).toThrow("not dead");
     if (mode === "lease") {
       await expect.poll(() => [...executing("h1"), ...executing("h2")].sort(), waitOptions).toEqual(guests);
@@ -63,7 +63,7 @@ describe.each(["lease", "gossip"])("with guests in %s mode", (mode) => {
     await upgrade("h3", latestCheckout);
     await allRun();
     await expect.poll(() => preinst(join(stateDir("h3"), "run")), waitOptions).toBe("0 ");
-    expect(berth("h1", "status")).not.toContain("too old");
+    expect(berth("h1", "status")).not.toContain("outdated release");
     expect(executionOverlaps(hosts.flatMap(intervalsOn), monotonicMs())).toEqual([]);
   }, 600_000);
 });
