@@ -99,7 +99,7 @@ export class MembershipFixture implements AsyncDisposable {
 
   /** Joins the fleet under the given name, without starting the host. */
   async join(token: string, host: string, change: Partial<JoinInit> = {}): Promise<FleetHome> {
-    const init = { token, host, release: "0.1.0", waitMs: 20_000, listen: freeAddress() };
+    const init = { token, host, release: "0.6.0", waitMs: 20_000, listen: freeAddress() };
     return await joinFleet(this.newStateDir(), { ...init, ...change });
   }
 
