@@ -62,7 +62,7 @@ const snapshot = z.object({
   current: z.boolean(),
   memory: z.boolean(),
   external: z.boolean(),
-  /** `complete`, `incomplete`, `partly-merged`, `changed` or `unknown`. Hosts of release 0.3.0 send none. */
+  /** `complete`, `incomplete`, `partly-merged`, `changed` or `unknown`. */
   state: text.optional(),
   state_reason: text.optional(),
 });
@@ -108,7 +108,7 @@ const task = z.discriminatedUnion("kind", [
     foreign: z.boolean().optional(),
     pool: text.optional(),
   }),
-  /** The disk gets `cache` unless it states a mode. Release 0.4.0 ignores that field. */
+  /** The disk gets `cache` unless it states a mode. */
   z.object({
     kind: z.literal("move-disk"),
     target: newName,
@@ -116,7 +116,7 @@ const task = z.discriminatedUnion("kind", [
     id: z.guid(),
     cache: z.literal("none").optional(),
   }),
-  /** Repairs all of `pool`, or the volumes of the guest `of`. Release 0.4.0 knows no field, and takes the task's guest. */
+  /** Repairs all of `pool`, or the volumes of the guest `of`. A stored job with neither means the task's guest. */
   z.object({ kind: z.literal("repair-replicas"), pool: text.optional(), of: guest.optional(), from: text.optional() }),
   z.object({ kind: z.literal("verify-replicas"), pool: text }),
   z.object({ kind: z.literal("back-up"), of: guest }),

@@ -33,7 +33,7 @@ export const inspectionCalls = declareCalls(hostCallDefaults, {
     imageVerdict,
     { timeoutMs: 55_000 },
   ],
-  /** Checks a directory for a new image, and that image's `base`. Hosts of release 0.4.0 lack this call. */
+  /** Checks a directory for a new image, and that image's `base`. */
   inspectDirectory: [
     z.object({ path: text.startsWith("/"), base: text.startsWith("/").optional() }),
     z.object({ isShared: z.boolean(), hasDirectIo: z.boolean() }),

@@ -17,14 +17,14 @@ const path = text.startsWith("/");
 const operator = text.min(1).max(256);
 const nothing = z.object({});
 
-/** Absent from older releases. It is no enum, because later releases may add codes. */
+/** This is no enum, because later releases may add codes. */
 const code = text.max(128).optional();
 const obstacle = z.object({ why: text, remedy: text, code });
 const endpoint = z.object({ port: z.int().min(1).max(65_535), address: text });
 const directEndpoint = endpoint.extend({ address: z.union([z.ipv4(), z.ipv6()]) });
 /** Sent by a host that has opted in to the direct transport. `version` is its hypervisor's version. */
 const directOffer = z.object({ version: amount, cpus: z.int().min(1), obstacle: text.optional() });
-/** Absent until the transport is chosen, for a manual migration, and from older releases. */
+/** Absent until the transport is chosen, and for a manual migration. */
 const transport = z.enum(["relay", "direct"]).optional();
 const speed = {
   bandwidth: z.int().min(0).max(1_000_000),

@@ -27,7 +27,7 @@ export const poolCalls = declareCalls(
       fleetSettingSchema,
       z.object({ ids: z.array(z.string()).readonly().optional(), address: z.string().optional() }),
     ],
-    /** The newest state record of a guest, or of any guest that has a volume. Hosts of release 0.4.0 lack this call. */
+    /** The newest state record of a guest, or of any guest that has a volume. */
     findRecord: [
       z.object({ guest: z.string().optional(), volume: z.string().optional() }),
       z.object({ record: volumeRecord.optional() }),

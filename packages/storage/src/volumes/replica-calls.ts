@@ -21,7 +21,6 @@ export const replicaCalls = {
       takenSlots: z.array(z.int()),
       totalBytes: z.number(),
       freeBytes: z.number(),
-      /** Hosts of release 0.4.0 send none. */
       extentBytes: z.number().optional(),
     }),
   ],
@@ -33,7 +32,7 @@ export const replicaCalls = {
       hasData: z.boolean(),
       isPrimary: z.boolean(),
       disk: z.string(),
-      /** Absent if the replica does not show its fleet, or the host has release 0.4.0. */
+      /** Absent if the replica does not show its fleet. */
       fleet: z.string().optional(),
       mark: markSchema.omit({ fleet: true }).optional(),
     }),
