@@ -8,8 +8,9 @@ import { filesIn, projectOf, suiteOfProject } from "./test/repo/setup/schedule.t
 import { suites } from "./test/repo/setup/suites.ts";
 import { SummaryReporter } from "./test/repo/setup/summary-reporter.ts";
 
-// The CLI takes the operator's name from these variables. CI has none of them, so no test may depend on one.
-for (const name of ["USER", "LOGNAME", "SUDO_USER"]) delete process.env[name];
+// The CLI takes the operator's name from these variables, and script(1) its shell. CI has none of them, so no test may
+// depend on one.
+for (const name of ["USER", "LOGNAME", "SUDO_USER", "SHELL"]) delete process.env[name];
 
 const unmetBySuite = new Map(Object.entries(suites).map(([name, { needs }]) => [name, unmet(needs)]));
 const unmetByTag = new Map(taggedPrerequisites.map((name) => [name, unmet([name])]));

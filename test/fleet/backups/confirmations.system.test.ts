@@ -25,7 +25,9 @@ async function planned(line: string): Promise<string> {
 
 /** Runs a command on a terminal up to its question. The result says yes, and returns all that the command has printed. */
 async function ask(line: string): Promise<() => Promise<string>> {
-  const [file, ...args] = backups.site.signer.libvirtd.inside("script", "-qefc", `${launcher} ${line}`, "/dev/null");
+  // Without `exec`, dash stays the command's parent, and Berth asks no question of a script.
+  const command = `exec ${launcher} ${line}`;
+  const [file, ...args] = backups.site.signer.libvirtd.inside("script", "-qefc", command, "/dev/null");
   const terminal = spawn(file, args);
   let output = "";
   terminal.stdout.on("data", (text) => {
