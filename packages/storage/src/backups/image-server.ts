@@ -21,17 +21,19 @@ export async function serveImage<Result>(
 ): Promise<Result> {
   // Only root, and its tools that keep the right to search directories, get past the outer directory.
   const outer = await mkdtemp(`${tmpdir()}/berth-export-`);
-  const [socket, ended] = [`${outer}/open/nbd`, new AbortController()];
+  const [socket, pidFile, ended] = [`${outer}/open/nbd`, `${outer}/open/pid`, new AbortController()];
   const serving = AbortSignal.any([signal, ended.signal]);
   try {
     await mkdir(`${outer}/open`);
     await chmod(`${outer}/open`, 0o777);
-    const args = ["--read-only", "--persistent", "--shared=4", `--socket=${socket}`, ...argumentsOf(image)];
+    const files = [`--socket=${socket}`, `--pid-file=${pidFile}`];
+    const args = ["--read-only", "--persistent", "--shared=4", ...files, ...argumentsOf(image)];
     runTool(["nice", "-n", "20", "qemu-nbd", ...args], { timeoutMs: copyTimeoutMs, signal: serving }).then(
       () => ended.abort(new AgentError("OPERATION_FAILED", "qemu-nbd has ended")),
       (error: unknown) => ended.abort(error),
     );
-    for (; !existsSync(socket); await delay(pollMs)) serving.throwIfAborted();
+    // The socket exists before it accepts connections. The server writes its pid once it serves the image.
+    for (; !existsSync(pidFile); await delay(pollMs)) serving.throwIfAborted();
     // This fails for the socket of another user, which root can open anyway.
     await chmod(socket, 0o666).catch(() => {});
     const result = await use(nbdImage(socket), serving).catch(async (error: unknown) => {
