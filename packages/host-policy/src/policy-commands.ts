@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import type { CommandResult, CommandStream, PolicyWorld } from "@berth/policy";
-import { decodeText } from "@berth/runtime/process/decoded-text";
+import { decodeStoredText } from "@berth/runtime/state/stored-text";
 
 /** Time and output limits for a command that policy runs. @default 10 s and 1 MiB; CFEngine has no limits */
 const commandTimeoutMs = 10_000;
@@ -48,8 +48,9 @@ function start(command: string, shell: "noshell" | "useshell" | "powershell", st
   };
 }
 
+/** A stored policy must get the same text from its commands as before an upgrade. */
 function textOf(bytes: Buffer | null): string {
-  const decoded = decodeText(bytes ?? Buffer.alloc(0));
+  const decoded = decodeStoredText(bytes ?? Buffer.alloc(0));
   return decoded.ok ? decoded.text : (bytes?.toString("latin1") ?? "");
 }
 

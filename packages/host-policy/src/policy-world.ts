@@ -1,13 +1,16 @@
 import { statSync } from "node:fs";
 import type { FileRead, PolicyWorld } from "@berth/policy";
-import { decodeText } from "@berth/runtime/process/decoded-text";
+import { type DecodedText, decodeAs, decodeText } from "@berth/runtime/process/decoded-text";
+import { declaredCodePage } from "@berth/runtime/process/xml-encoding";
 import { readBytes, readFailure } from "@berth/runtime/state/read-file";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
+import { decodeStoredText } from "@berth/runtime/state/stored-text";
 import { parseHostsFile } from "./host-facts/hosts-file.ts";
 import { createCommandRunner } from "./policy-commands.ts";
 import { digest, directoryNames, fileDetails, fileStatus, freeKibibytes } from "./policy-files.ts";
 import { createServerQuery } from "./policy-servers.ts";
 import { parseYaml } from "./policy-yaml.ts";
+import { isUnpackedFile } from "./rollout/unpacked-paths.ts";
 
 /** @param pipes paths that may be pipes, such as /dev/stdin; reading them blocks until input arrives */
 export function createPolicyWorld(
@@ -47,15 +50,16 @@ function isPipe(path: string): boolean {
   return status?.isFIFO() === true || status?.isSocket() === true;
 }
 
-function textIn(bytes: Buffer): FileRead {
-  const decoded = decodeText(bytes);
-  if (!decoded.ok || decoded.encoding !== "UTF-8") return decoded;
-  return { ok: true, text: decoded.text };
+function decodeFile(path: string, bytes: Buffer): DecodedText {
+  if (isUnpackedFile(path)) return decodeStoredText(bytes);
+  const codePage = declaredCodePage(bytes);
+  return codePage === undefined ? decodeText(bytes) : decodeAs(bytes, codePage);
 }
 
 function readPolicyFile(path: string, allowPipe = false): FileRead {
   try {
-    return textIn(readBytes(path, "policy", { allowPipe }));
+    const decoded = decodeFile(path, readBytes(path, "policy", { allowPipe }));
+    return decoded.ok && decoded.encoding === "UTF-8" ? { ok: true, text: decoded.text } : decoded;
   } catch (error) {
     return { ok: false, error: readFailure(error) };
   }

@@ -9,8 +9,8 @@ import {
   type UrlSetting,
   webhooksOf,
 } from "@berth/runtime/config/notify";
-import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { readBytesAsync } from "@berth/runtime/state/read-file";
+import { decodeSecret } from "@berth/runtime/state/stored-text";
 import { runTool, ToolError } from "@berth/storage";
 import type { ReceiverItem } from "../status/items/site-items.ts";
 import { type Delivery, DeliveryError, deliver } from "./http-delivery.ts";

@@ -1,7 +1,7 @@
 /** Passphrases come from a prompt or a file, never from the command line, which every user can read. */
 
-import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { readBytes, readFailure } from "@berth/runtime/state/read-file";
+import { decodeSecret } from "@berth/runtime/state/stored-text";
 import type { Command } from "commander";
 import { CliError } from "../core/cli-error.ts";
 import type { Session } from "../core/session.ts";

@@ -9,8 +9,8 @@ import {
   webhookFormats,
   webhooksMax,
 } from "@berth/runtime/config/notify";
-import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { readBytes } from "@berth/runtime/state/read-file";
+import { decodeSecret } from "@berth/runtime/state/stored-text";
 import { reading, usage } from "../guests/option-errors.ts";
 
 export interface SettingValue {

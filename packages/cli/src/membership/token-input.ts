@@ -1,5 +1,5 @@
-import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { readBytes } from "@berth/runtime/state/read-file";
+import { decodeSecret } from "@berth/runtime/state/stored-text";
 import { CliError } from "../core/cli-error.ts";
 import type { Session } from "../core/session.ts";
 

@@ -1,5 +1,5 @@
-import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { readBytes } from "@berth/runtime/state/read-file";
+import { decodeSecret } from "@berth/runtime/state/stored-text";
 import { reading, usage } from "../guests/option-errors.ts";
 
 export interface CephCredentials {

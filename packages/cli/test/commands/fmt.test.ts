@@ -45,7 +45,7 @@ describe("berth fmt", () => {
     const { exitCode, stderr } = await run(["fmt", broken, foreign]);
     expect(exitCode).toBe(1);
     expect(stderr).toContain(`${broken}:1:`);
-    expect(stderr).toContain("Windows-1252; save it as UTF-8");
+    expect(stderr).toContain("line 1 is not valid UTF-8; save it as UTF-8");
     expect(readFileSync(broken, "utf8")).toBe("bundle agent main {");
     expect((await run(["fmt", join(directory, "none.cf")])).exitCode).toBe(4);
   });

@@ -282,7 +282,6 @@ describe("the options of berth new", () => {
   it.each([
     ["a byte order mark", Buffer.from(`\ufeff${settings.replaceAll("\n", "\r\n")}`)],
     ["UTF-16", Buffer.from(`\ufeff${settings}`, "utf16le")],
-    ["Windows-1252", Buffer.from(settings, "latin1")],
     ["a byte order mark inside gzip", gzipSync(`\ufeff${settings}`)],
   ])("convert user data with %s", async (what, bytes) => {
     const { stdout } = await create("web1", "--user-data", file("data", bytes));

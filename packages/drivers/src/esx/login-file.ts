@@ -1,7 +1,7 @@
 import type { Stats } from "node:fs";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
-import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { FileRefused, readBytes } from "@berth/runtime/state/read-file";
+import { decodeSecret } from "@berth/runtime/state/stored-text";
 import { parse } from "yaml";
 import { z } from "zod";
 

@@ -1,6 +1,6 @@
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
-import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { readBytes } from "@berth/runtime/state/read-file";
+import { decodeSecret } from "@berth/runtime/state/stored-text";
 
 export type VsphereTrust =
   /** The certificate must be signed by a system CA, or by a CA in `authorities` (PEM). */

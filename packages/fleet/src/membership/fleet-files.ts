@@ -3,10 +3,10 @@ import { join } from "node:path";
 import type { MemberDocument } from "@berth/p2p/member-document";
 import { type FleetFile, fleetFileSchema, memberDocumentSchema } from "@berth/p2p/schemas/fleet-schema";
 import { AgentError } from "@berth/runtime/agent-error";
-import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import { acquireFileLock, type FileLock } from "@berth/runtime/state/file-lock";
 import { type ReadOptions, readBytes, readFailure } from "@berth/runtime/state/read-file";
+import { decodeSecret } from "@berth/runtime/state/stored-text";
 import type { ZodType } from "zod";
 
 export function fleetPaths(stateDir: string): {

@@ -1,8 +1,8 @@
 import { existsSync, statSync, writeFileSync } from "node:fs";
 import { operands } from "@berth/model";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
-import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { readBytes, readFailure } from "@berth/runtime/state/read-file";
+import { decodeSecret } from "@berth/runtime/state/stored-text";
 import { z } from "zod";
 import { lockFleetFiles, readJson } from "./fleet-files.ts";
 import { openFleetHome } from "./fleet-home.ts";

@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { existsSync, writeFileSync } from "node:fs";
 import { createNetworkKey, loadNetworkKey } from "@berth/p2p/identity/network-key";
 import { AgentError } from "@berth/runtime/agent-error";
-import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { readBytes } from "@berth/runtime/state/read-file";
+import { decodeSecret } from "@berth/runtime/state/stored-text";
 import { fleetPaths } from "./fleet-files.ts";
 
 function readNetworkKeyText(stateDir: string): string | undefined {

@@ -7,6 +7,7 @@ import { hasErrors, loadPolicy } from "../policy-load.ts";
 import type { PolicyLoad } from "../policy-load-types.ts";
 import { PolicyMemo } from "../policy-memo.ts";
 import { type PolicyContent, unpackPolicy } from "./policy-bundle.ts";
+import { copyPrefix } from "./unpacked-paths.ts";
 
 /**
  * Unpacks a temporary copy and calls `use` with its entry file. The copy is in the state directory, like the agent's,
@@ -22,7 +23,7 @@ export async function withUnpacked<T>(
 ): Promise<T> {
   const { entry } = content;
   if (entry === null) return use(config.policyPath, dirname(config.policyPath));
-  const root = await mkdtemp(join(resolve(config.stateDir), "policy-check-"));
+  const root = await mkdtemp(join(resolve(config.stateDir), copyPrefix));
   try {
     return await use(await unpackPolicy({ ...content, entry }, join(root, below, "unpacked")), root);
   } finally {

@@ -3,9 +3,9 @@ import { linkSync, mkdirSync, rmSync, type Stats, writeFileSync } from "node:fs"
 import { dirname } from "node:path";
 import { operands } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
-import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { syncDirectory, writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import { FileRefused, readBytes, readFailure } from "@berth/runtime/state/read-file";
+import { decodeSecret } from "@berth/runtime/state/stored-text";
 
 export interface KeyFileKind {
   /** First field of the file, such as `berth-host-key-1`. */

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { AgentError } from "@berth/runtime/agent-error";
-import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { readBytes, readFailure } from "@berth/runtime/state/read-file";
+import { decodeSecret } from "@berth/runtime/state/stored-text";
 
 const shape = /^\/key\/swarm\/psk\/1\.0\.0\/\n\/base16\/\n[0-9a-f]{64}\n?$/;
 

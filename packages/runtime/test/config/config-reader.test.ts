@@ -154,20 +154,16 @@ test("maps each type to its default or configured URI; esx has no default", () =
   expect(uriOf("esx", { ...defaultConfig, embedded: true })).toBe("embedded:///");
 });
 
-test("reads UTF-16, Latin-1 and CR line endings", async () => {
+test("reads UTF-16 and CR line endings, and refuses a code page", async () => {
   const text = "# Zürich\r\nclasses: [rack_a]\r\n";
   const classes = { classes: ["rack_a"] };
-  for (const bytes of [
-    Buffer.from(`\uFEFF${text}`, "utf16le"),
-    Buffer.from(text, "latin1"),
-    text.replaceAll("\n", ""),
-  ]) {
+  for (const bytes of [Buffer.from(`\uFEFF${text}`, "utf16le"), text.replaceAll("\n", "")]) {
     writeFileSync(file, bytes);
     expect(await readConfig({ file, env: {} })).toMatchObject(classes);
   }
-  writeFileSync(file, Buffer.from("# Z\x81rich\nclasses: [rack_a]\n", "latin1"));
+  writeFileSync(file, Buffer.from(text, "latin1"));
   expect(await readConfig({ file, env: {} }).catch((error: Error) => error.message)).toMatch(
-    /config\.yaml: from line 1 .*UTF-8/,
+    /config\.yaml: line 1 is not valid UTF-8/,
   );
 });
 

@@ -5,8 +5,8 @@ import type { HostId } from "@berth/claims";
 import { redactValues } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { FenceDevice, FenceParameters } from "@berth/runtime/config/fencing";
-import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { FileRefused, readBytes } from "@berth/runtime/state/read-file";
+import { decodeSecret } from "@berth/runtime/state/stored-text";
 import { runTool, ToolError } from "../run-tool.ts";
 
 export type FenceAction = "off" | "on" | "status" | "metadata";
