@@ -10,6 +10,7 @@ import type { RemoteCommand } from "@berth/p2p/agent-notice";
 import type { FleetMember } from "@berth/p2p/member-document";
 import type { MemberStatus } from "@berth/p2p/peer-network";
 import { orderShape } from "@berth/p2p/schemas/notice-schema";
+import { TokenBucket } from "@berth/p2p/transport/token-bucket";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { z } from "zod";
 import { declareCalls } from "../core/call-table.ts";
@@ -50,8 +51,7 @@ export interface RemoteCommandDependencies {
 export const responseTimeoutMs = 3_000;
 const maxPending = 64;
 /** Per sending host. Admits a script that releases guests one by one, but keeps a flood out of the audit trail. */
-const burst = 20;
-const perSecond = 2;
+const commandRate = { burst: 20, perSecond: 2 };
 
 export const orderCalls = declareCalls(
   { timeoutMs: responseTimeoutMs },
@@ -63,7 +63,7 @@ export const orderCalls = declareCalls(
 
 export class RemoteCommands {
   readonly #deps: RemoteCommandDependencies;
-  readonly #tokenBuckets = new Map<HostId, { left: number; readMs: number }>();
+  readonly #tokenBuckets = new Map<HostId, TokenBucket>();
   #pending = 0;
 
   constructor(deps: RemoteCommandDependencies) {
@@ -141,11 +141,9 @@ export class RemoteCommands {
   }
 
   #isRateLimited(from: HostId): boolean {
-    const now = this.#deps.nowMs();
-    const { left, readMs } = this.#tokenBuckets.get(from) ?? { left: burst, readMs: now };
-    const filled = Math.min(burst, left + (Math.max(0, now - readMs) * perSecond) / 1_000);
-    this.#tokenBuckets.set(from, { left: Math.max(0, filled - 1), readMs: now });
-    return filled < 1;
+    const bucket = this.#tokenBuckets.get(from) ?? new TokenBucket(commandRate);
+    this.#tokenBuckets.set(from, bucket);
+    return !bucket.take(1, this.#deps.nowMs());
   }
 }
 
