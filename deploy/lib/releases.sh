@@ -103,15 +103,32 @@ downgrade_guard=/etc/berth/conf.d/00-refused-release.yaml
 
 # refuses_release VERSION: succeeds, and says why, if that release must not follow this one on a host.
 refuses_release() {
-  case $1 in 0.[0-4].*) ;; *) return 1 ;; esac
-  print_line "release ${1%%[+-]*} cannot follow this one: it would not protect what later releases have stored." >&2
-  print_line "  Go back no further than release 0.5.0." >&2
+  case $1 in
+    0.[0-4].*)
+      print_line "release ${1%%[+-]*} cannot follow this one: it would not protect what later releases have stored." >&2
+      print_line "  Go back no further than release 0.5.0." >&2
+      ;;
+    # @until 0.7.0
+    0.5.*)
+      has_unfinished_job || return 1
+      print_line "release ${1%%[+-]*} cannot follow this one yet: it would continue an unfinished job without this release's checks." >&2
+      print_line "  Try again when berth get jobs shows none as running or waiting; berth cancel ends one." >&2
+      ;;
+    *) return 1 ;;
+  esac
+}
+
+# Reads the stored copies of the fleet's jobs, because the agent may be down.
+has_unfinished_job() {
+  state=$(cat "$root/etc/berth/config.yaml" "$root"/etc/berth/conf.d/*.yaml 2> /dev/null |
+    sed -n "s|^state_dir: *[\"']\{0,1\}\(/[^\"'#[:space:]]*\).*|\1|p" | tail -n 1)
+  grep -qsE '"phase":"(forward|backward)"' "$root${BERTH_STATE_DIR:-${state:-/var/lib/berth}}"/jobs/*.json
 }
 
 # dpkg ignores a refusal by the installed package. But an older release tests itself with this host's configuration
 # before it becomes active, and fails at a key that it does not know.
 block_older_release() {
-  printf '%s\n' "# Keeps a release before 0.5.0 from becoming active. Installing release 0.6.0 or later again removes this file." \
+  printf '%s\n' "# Keeps an earlier release from becoming active. Installing release 0.6.0 or later again removes this file." \
     "refuse_outdated_release: true" > "$root$downgrade_guard"
 }
 
@@ -123,8 +140,10 @@ refuse_outdated_hosts() {
 # Switches to the previous release. A second call switches forward again.
 roll_back() {
   [ -d "$root$releases/previous/" ] || { fail "cannot roll back: no earlier release is installed on this host"; exit 1; }
-  if refuses_release "$(readlink "$root$releases/previous")"; then fail "nothing was changed"; exit 1; fi
-  activate_release "$(readlink "$root$releases/previous")"
+  name=$(readlink "$root$releases/previous")
+  if refuses_release "$name"; then fail "nothing was changed"; exit 1; fi
+  test_release || { fail "release $name failed to run on this host (see above): nothing was changed"; exit 1; }
+  activate_release "$name"
   install_active_release_files
   restart_services
   print_line "release $(readlink "$root$current") is now active"

@@ -1,6 +1,7 @@
 /** Tests deploy/set-up.sh in a temporary root (DESTDIR), so that nothing on this machine is changed or started. */
 
 import { execFile, spawnSync } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import {
   cpSync,
   existsSync,
@@ -17,6 +18,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { beforeEach, describe, expect, it } from "vitest";
+import { newJob } from "../../../packages/agent/src/jobs/engine/job-schema.ts";
 import { testDirectory } from "../../support/test-directory.ts";
 
 const checkout = fileURLToPath(new URL("../../..", import.meta.url)).replace(/\/$/, "");
@@ -121,6 +123,35 @@ describe("deploy/set-up.sh", () => {
     expect(read(guard)).toContain("refuse_outdated_release: true");
     expect(setUp().status).toBe(0);
     expect(filesBelow(root)).not.toContain(guard);
+  });
+
+  it.each([
+    ["/var/lib/berth", ""],
+    ["/srv/berth", "state_dir: '/srv/berth'\n"],
+  ])("refuses both ways back to release 0.5.0 while a job in %s is unfinished", (state, config) => {
+    setUp();
+    write("/etc/berth/conf.d/state.yaml", config);
+    const [first, older] = [readlinkSync(join(root, releases, "current")), "0.5.0+3eb495c574-00000000"];
+    cpSync(join(root, releases, first), join(root, releases, older), { recursive: true });
+    symlinkSync(older, join(root, releases, "previous"));
+    const id = randomUUID();
+    const parts = { command: "restore db", operator: "root", origin: "h1", afterPolicy: 1 };
+    const job = newJob({ ...parts, id, guests: ["db"], steps: [{ kind: "stop", onlyIfOff: true }] });
+    const store = (phase: string) =>
+      write(`${state}/jobs/${id}.json`, JSON.stringify({ job: { ...job, phase }, promised: { round: 0, host: "h1" } }));
+
+    for (const phase of ["forward", "backward"]) {
+      store(phase);
+      expect(setUp({}, "back")).toMatchObject({ status: 1, output: expect.stringContaining("unfinished job") });
+      expect(readlinkSync(join(root, releases, "current"))).toBe(first);
+    }
+    setUp({}, "before-version", "0.5.0+2026.abc");
+    expect(filesBelow(root)).toContain("/etc/berth/conf.d/00-refused-release.yaml");
+
+    store("done");
+    expect(setUp().status).toBe(0);
+    expect(setUp({}, "back").status).toBe(0);
+    expect(readlinkSync(join(root, releases, "current"))).toBe(older);
   });
 
   it.each([

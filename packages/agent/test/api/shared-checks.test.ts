@@ -2,6 +2,7 @@ import { protocolFeatures } from "@berth/p2p/transport/protocol-names";
 import { expect, it } from "vitest";
 import { fakeAgent } from "../../../../test/support/fake-agent.ts";
 import { buildSnapshot } from "../../../../test/support/snapshot-builder.ts";
+import { restore } from "../../src/commands/backups/restore.ts";
 import { requireLevel } from "../../src/operations/member-checks.ts";
 import { requireUsablePool } from "../../src/operations/setting-checks.ts";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
@@ -92,6 +93,14 @@ it.each([
   const check = () => requireLevel(level, "this command", snapshot);
   if (isRefused) expect(check).toThrow("h5 is too old for this command");
   else expect(check).not.toThrow();
+});
+
+it("refuses `restore --all` while a host of release 0.5.0 could continue its job", async () => {
+  const rollout = { ...fleet(), peers: fleet().peers.map((peer) => ({ ...peer, features: ["volume-objects"] })) };
+  const context = { fleet: { rollout: async () => rollout } } as never;
+  await expect(restore.plan({ kind: "restore", guest: "web1", if_lost: true }, context)).rejects.toThrow(
+    "too old for a restore that names no guest",
+  );
 });
 
 it("accepts a pool that only some hosts can use with `anyway`, unless it is on DRBD", () => {

@@ -10,6 +10,7 @@ import * as z from "zod";
 import { newGuestFields } from "../../converge/new-guest-schema.ts";
 import type { JobStep } from "../../jobs/engine/job-schema.ts";
 import { refusal } from "../../operations/host-checks.ts";
+import { requireLevel } from "../../operations/member-checks.ts";
 import type { BackupAccess, FleetAccess } from "../fleet-access.ts";
 import { commandRow, onGuest, type PlanContext, type PlannedCommand, planTask } from "../guest-command.ts";
 import { withDiskCaches } from "../shared/disk-cache.ts";
@@ -49,6 +50,8 @@ export const restore = commandRow({
 
 async function plan(request: Request, { fleet, id }: PlanContext): Promise<PlannedCommand> {
   const { pool, if_lost: ifLost, as: guest = request.guest } = request;
+  // @until 0.7.0: a host of release 0.5.0 drops `onlyIfOff` from its copy of the job, and would stop a running guest.
+  if (ifLost) requireLevel(6, "a restore that names no guest", await fleet.rollout());
   const backups = await requireBackups(fleet);
   const directory = backups.directory(request.from, request.key);
   const { backup, mode, earlierDamage } = await choose(request, backups, fleet);
