@@ -14,7 +14,7 @@ export interface FakeAgent extends RunningAgent {
   setSnapshot(snapshot: AgentSnapshot): void;
   /** Sets the outcome of subsequent remote commands. */
   setRemoteOutcome(outcome: RecordedOperations["peers"]["outcome"]): void;
-  /** Sets the handler for migration calls. Until then, the agent does not support live migration. */
+  /** Sets the handler for migration calls. Until then, every move needs a reboot. */
   setMoveHandler(handler: RecordedOperations["migration"]["handle"]): void;
 }
 
@@ -30,6 +30,7 @@ export function fakeAgent(initial: () => AgentSnapshot = oneHost, stateDir = "/d
     operated,
     operate,
     ordered,
+    moves: { call: async (host, call, body) => migration.handle(host, call, body) as never },
     reload: async () => snapshot().policy,
     events: (sinceId = 0, sinceMs = 0) => events.filter(({ id, at }) => id > sinceId && Date.parse(at) >= sinceMs),
     onEvent: (listener) => {
@@ -57,7 +58,6 @@ export function fakeAgent(initial: () => AgentSnapshot = oneHost, stateDir = "/d
     },
     setMoveHandler: (handler) => {
       migration.handle = handler;
-      Object.assign(agent, { moves: { call: async (...call: Parameters<typeof handler>) => handler(...call) } });
     },
   };
   return agent;

@@ -1,17 +1,20 @@
 import type { OperationRequest } from "@berth/agent/operations/check-request";
 import { Operations } from "@berth/agent/operations/operations";
+import { bootPlan } from "@berth/agent/operations/plan-moves";
 import type { AgentSnapshot } from "@berth/agent/status/agent-snapshot";
 import type { OperatorCommand } from "@berth/claims";
-import { AgentError } from "@berth/runtime/agent-error";
+
+/** Answers migration calls as an owner whose guests can move only with a reboot. */
+function withoutLiveMigration(from: string, call: string, body: object): unknown {
+  if (call === "plan") return bootPlan({ ...(body as { guest: string }), from }, "its disk is local", null);
+  return call === "listMoves" ? { items: [] } : {};
+}
 
 /** The real handling of operator commands, with a fake protocol and fake peers that only record what they receive. */
 export function recordedOperations(snapshot: () => AgentSnapshot, stateDir: string) {
   const operated: OperatorCommand[] = [];
   const ordered: Parameters<Operations["remoteCommands"]["send"]>[] = [];
-  const noMigration = () => {
-    throw new AgentError("NOT_FOUND", "this agent does not support live migration");
-  };
-  const migration: { handle(host: string, call: string, body: object): unknown } = { handle: noMigration };
+  const migration = { handle: withoutLiveMigration };
   const operations = new Operations(
     {
       home: {
@@ -40,7 +43,7 @@ export function recordedOperations(snapshot: () => AgentSnapshot, stateDir: stri
         departures: {
           requests: {
             start: (body) => void migration.handle(snapshot().self, "startMoves", body),
-            cancel: noMigration,
+            cancel: (guest) => void migration.handle(snapshot().self, "cancelMove", { guest }),
             cancelDrain: () => {},
           },
         },

@@ -1,5 +1,6 @@
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
+import { formatDuration } from "@berth/model";
 import { measure, measurementNames } from "./measure/measure.ts";
 import { mutantNamed, mutants, runMutant } from "./mutants/all.ts";
 import { scenarioDirectory, scenarioNames } from "./scenario/directories.ts";
@@ -113,7 +114,7 @@ async function seeds(count: number): Promise<number> {
     if (soFar.realMs - lastProgressMs < 5000 || soFar.ran >= count) return;
     lastProgressMs = soFar.realMs;
     const leftS = ((soFar.realMs / soFar.ran) * (count - soFar.ran)) / 1000;
-    process.stderr.write(`${soFar.ran} of ${count} fleets, ${speed(soFar)}, about ${duration(leftS)} left\n`);
+    process.stderr.write(`${soFar.ran} of ${count} fleets, ${speed(soFar)}, about ${formatDuration(leftS)} left\n`);
   };
   const totals = await runManySeeds({
     first,
@@ -132,7 +133,7 @@ async function seeds(count: number): Promise<number> {
   const days = (totals.virtualMs / 86_400_000).toFixed(2);
   const verdict = failures.length === 0 ? "no violation" : `${failures.length} with a violation`;
   print(
-    `${totals.ran} fleets (seeds ${first} to ${first + count - 1}), ${days} virtual days, ${totals.takeovers} failovers, ${totals.events} events: ${verdict}; ${speed(totals)}, ${duration(totals.realMs / 1000)}`,
+    `${totals.ran} fleets (seeds ${first} to ${first + count - 1}), ${days} virtual days, ${totals.takeovers} failovers, ${totals.events} events: ${verdict}; ${speed(totals)}, ${formatDuration(totals.realMs / 1000)}`,
     0,
   );
   if (totals.data.windowsMs.length > 0) print(windowText(totals), 0);
@@ -200,11 +201,6 @@ function windowText({ data }: ManySeeds): string {
 
 function speed(totals: ManySeeds): string {
   return `${Math.round(totals.virtualMs / totals.realMs)} virtual seconds per second`;
-}
-
-function duration(seconds: number): string {
-  if (seconds < 90) return `${Math.round(seconds)} s`;
-  return seconds < 5400 ? `${Math.round(seconds / 60)} min` : `${(seconds / 3600).toFixed(1)} h`;
 }
 
 function toSeed(text: string): number {

@@ -35,6 +35,7 @@ export function publicAgent(agent: RunningAgent, self: string): RunningAgent {
       },
     }),
     ...(details && { details }),
+    moves: { call: refuse },
     operate: refuse,
     reload: refuse,
     hook: refuse,

@@ -416,8 +416,6 @@ function moveRoute<Of extends Body>(call: OperatorCall, summary: string, body: O
 function queryMoves<Call extends "plan" | "listMoves">(call: Call) {
   return ({ agent, name: host }: RouteContext, body: object) => {
     authoriseCallTo(host, agent.rollout?.() ?? agent.snapshot());
-    if (agent.moves === undefined)
-      throw new RefusedRequest(404, "NOT_FOUND", "this agent does not support live migration");
     return agent.moves.call(host, call, body as never);
   };
 }

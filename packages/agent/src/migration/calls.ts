@@ -131,7 +131,7 @@ export const operatorCalls = {
   list: [nothing, z.object({ items: z.array(item) })],
 } as const;
 
-/** `ifSupported` takes NOT_FOUND to mean that the owner cannot migrate at all, and then restarts its guests. */
+/** @until 0.7.0: release 0.5.0 takes NOT_FOUND to mean that the owner cannot migrate at all, and restarts its guests. */
 const reservedCodes = ["NOT_FOUND"] as const;
 
 /** How long a paused guest waits for its destination. */
@@ -158,7 +158,7 @@ export const moveCalls = declareCalls(hostCallDefaults, {
       /** Whether a file exists at every disk's path. The guest would boot from those, as after a failover. */
       hasImages: z.boolean().optional(),
       direct: directOffer.optional(),
-      /** Whether the host installs the `history` of a `prepare` call. */
+      /** @until 0.7.0: release 0.5.0 sends a guest's `history` only to a host that states this. */
       acceptsHistory: z.boolean().optional(),
     }),
     { timeoutMs: 20_000, endsIfPeer: "lost" },

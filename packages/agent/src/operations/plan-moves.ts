@@ -1,11 +1,8 @@
-import { AgentError } from "@berth/runtime/agent-error";
 import { Semaphore } from "@berth/runtime/process/semaphore";
 import type { CallRequest, CallResponse, MovePlan } from "../migration/calls.ts";
-import type { OperationRequest } from "./check-request.ts";
 
 /** Implemented by the agent itself and by its API client. */
 export interface MovePort {
-  operate(request: OperationRequest): Promise<unknown>;
   move<Name extends "plan" | "start">(host: string, call: Name, body: CallRequest<Name>): Promise<CallResponse<Name>>;
 }
 
@@ -19,25 +16,14 @@ export interface WantedMove {
 /** Limits concurrent planning requests, because each one queries libvirtd on two hosts. */
 const concurrentPlansMax = 4;
 
-/** Returns undefined if the local or the remote agent runs a release without live migration. */
-export async function ifSupported<Result>(call: Promise<Result>): Promise<Result | undefined> {
-  try {
-    return await call;
-  } catch (error) {
-    if (error instanceof AgentError && error.code === "NOT_FOUND") return undefined;
-    throw error;
-  }
-}
-
 /** Asks each guest's owner how the guest would move, without changing anything. */
 export function planMoves(port: MovePort, wanted: readonly WantedMove[]): Promise<MovePlan[]> {
   const among = wanted.filter(({ to }) => to === undefined).map(({ guest }) => guest);
   const alongside = wanted.flatMap(({ guest, to }) => (to === undefined ? [] : { guest, to }));
   const limiter = new Semaphore(concurrentPlansMax);
-  const plan = async ({ guest, from, to }: WantedMove): Promise<MovePlan> =>
-    (await ifSupported(port.move(from, "plan", { guest, to, among, alongside }))) ??
-    bootPlan({ guest, from, to }, `the release on ${from} does not support live migration`, `upgrade Berth on ${from}`);
-  return Promise.all(wanted.map((move) => limiter.run(() => plan(move))));
+  return Promise.all(
+    wanted.map(({ guest, from, to }) => limiter.run(() => port.move(from, "plan", { guest, to, among, alongside }))),
+  );
 }
 
 export function bootPlan({ guest, from, to }: WantedMove, reason: string, remedy: string | null): MovePlan {
@@ -56,10 +42,6 @@ export async function startMoves(
       ...(to !== null && how !== "stay" && { to }),
       boots: how !== "live",
     }));
-    const started = port.move(from, "start", { ...terms, moves });
-    const taken = await (moves.every(({ boots }) => boots) ? ifSupported(started) : started);
-    if (taken !== undefined || terms.drain === true) continue;
-    for (const { boots: _, ...move } of moves)
-      await port.operate({ host: from, command: { kind: "release", ...move }, operator: terms.operator });
+    await port.move(from, "start", { ...terms, moves });
   }
 }

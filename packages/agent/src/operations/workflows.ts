@@ -12,6 +12,7 @@ import { refusal, requireHost } from "./host-checks.ts";
 import { bootPlan, type MovePort, planMoves, startMoves } from "./plan-moves.ts";
 
 export interface WorkflowPort extends MovePort {
+  operate(request: OperationRequest): Promise<unknown>;
   /** Applies `checkRequest` to the agent's current state. */
   check(request: OperationRequest): Promise<Plan>;
   snapshot(): Promise<AgentSnapshot>;

@@ -17,8 +17,8 @@ export function onAcceptReply(claimant: Claiming, reply: AcceptReply, now: Now):
     const proposal = attempt.proposals.get(result.guest);
     if (proposal === undefined || proposal.phase !== "accepting" || proposal.value === undefined) continue;
     if (result.rejectedBy !== undefined) claimant.sawBallot(result.rejectedBy);
-    // Voters of older releases refuse any value that names a fenced owner. A stop must not wait for the next claim, so
-    // it then counts once a majority has confirmed the ballot, and the next write stores it.
+    // A voter may refuse a value that names a fenced owner. A stop must not wait for the next claim, so it then
+    // counts once a majority has confirmed the ballot, and the next write stores it.
     const isRefused = result.fenced === true && proposal.intent.kind !== "stop";
     if (isRefused) proposal.isRefused = true;
     if (result.rejectedBy !== undefined || isRefused) {

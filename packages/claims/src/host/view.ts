@@ -182,7 +182,7 @@ function stopsView(agentRun: AgentRun, now: Now): Pick<HostSummary, "stops"> {
   if (stops.isEmpty && pending.length === 0) return {};
   const commanded = new Set(pending.map(({ guest }) => guest));
   const chosen = stops.list(now).filter(({ guest }) => !commanded.has(guest));
-  // Voters of older releases ignore the register, so they must also have their copies. They report only the newest.
+  // A stop is also kept in each voter's own list, which reports only the newest. It counts once enough lists have it.
   const isConfirmed = (order: StopOrder) =>
     stops.overflow(order.guest) !== undefined ||
     guests.context.rules.isStopConfirmed(membership.voterIds, stops.votersWith(order));

@@ -1,6 +1,6 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import type { MovePlan } from "@berth/agent/migration/calls";
-import { ifSupported, planMoves, startMoves } from "@berth/agent/operations/plan-moves";
+import { planMoves, startMoves } from "@berth/agent/operations/plan-moves";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
@@ -78,11 +78,7 @@ async function cancel(guest: string, client: AgentClient, options: Options, sess
   const { host: from, asSeenBy } = (
     await prepare(client, { command: { kind: "cancel-move", guest, operator }, operator })
   ).plan;
-  if ((await ifSupported(client.move(from, "cancel", { guest, operator }))) === undefined)
-    throw new CliError(
-      "MOVE_FAILED",
-      `${guest} has no migration to cancel: the release on ${from} does not support them`,
-    );
+  await client.move(from, "cancel", { guest, operator });
   session.note(`${from} is cancelling the move of ${guest}.`);
   const outcome = {
     act: "move --cancel",

@@ -1,6 +1,5 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import type { MoveItem, MovePlan } from "@berth/agent/migration/calls";
-import { ifSupported } from "@berth/agent/operations/plan-moves";
 import { isSending, isTransferring } from "@berth/agent/status/views/operations";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Session } from "../core/session.ts";
@@ -29,9 +28,9 @@ export class MoveProgress {
 
   async poll(plans: readonly MovePlan[]): Promise<readonly MoveItem[]> {
     const owners = [...new Set(plans.map(({ from }) => from))];
-    const lists = await Promise.all(owners.map((from) => ifSupported(this.#client.move(from, "list", {}))));
+    const lists = await Promise.all(owners.map((from) => this.#client.move(from, "list", {})));
     const planned = new Map(plans.map(({ guest, from }) => [guest, from]));
-    const items = lists.flatMap((list) => list?.items ?? []).filter(({ guest, from }) => planned.get(guest) === from);
+    const items = lists.flatMap((list) => list.items).filter(({ guest, from }) => planned.get(guest) === from);
     for (const { guest, phase } of items) this.#phases.set(guest, phase);
     if (this.#format === "text") this.#show(items);
     else

@@ -1,6 +1,5 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import type { MovePlan } from "@berth/agent/migration/calls";
-import { ifSupported } from "@berth/agent/operations/plan-moves";
 import type { Session } from "../core/session.ts";
 import { painter } from "../output/color.ts";
 import type { OutcomeOptions } from "../output/outcomes.ts";
@@ -11,8 +10,8 @@ import { planView } from "./move-views.ts";
 export async function listMoves(client: AgentClient) {
   const { items: hosts, asSeenBy, unreachable } = await client.list("hosts");
   const queried = hosts.filter(({ state, hypervisor }) => state === "up" && hypervisor);
-  const lists = await Promise.all(queried.map(({ name }) => ifSupported(client.move(name, "list", {}))));
-  return { items: lists.flatMap((response) => response?.items ?? []), asSeenBy, unreachable };
+  const lists = await Promise.all(queried.map(({ name }) => client.move(name, "list", {})));
+  return { items: lists.flatMap((response) => response.items), asSeenBy, unreachable };
 }
 
 /** Prints the plans: on stdout for a dry run, where they are the result, and otherwise on stderr. */

@@ -52,7 +52,7 @@ export async function fleetImageUsers(
   );
 }
 
-/** Release 0.3.0 accepts only absolute paths, and the name of a Ceph image is none. */
+/** The call carries only absolute paths, and the name of a Ceph image is none. */
 function wirePath(place: string): string {
   return place.startsWith("/") ? place : `//${place}`;
 }

@@ -16,7 +16,6 @@ export interface LiveMethod {
   readonly disks: OfferedDisk[];
   readonly copied: readonly OfferedDisk[];
   readonly transport: Transport;
-  readonly acceptsHistory: boolean;
 }
 
 /** `boot`: the guest must restart on the destination. `stay`: it could not start there either. */
@@ -48,16 +47,14 @@ export async function preflight(
   const obstacle =
     // libvirt would hold its own check back until the job has ended.
     ((await runningJob(context, guest)) === undefined ? await mover.sourceObstacle() : undefined) ??
-    (running.hasSnapshots
-      ? snapshotObstacle(to, copied, there.acceptsHistory ?? there.obstacle !== undefined)
-      : undefined) ??
+    (running.hasSnapshots ? snapshotObstacle(copied) : undefined) ??
     on(to, there.obstacle) ??
     on(self, await directoryObstacle(copied)) ??
     (await links.testLink(to, rpc));
   if (obstacle === undefined) {
     const offers = { here: await directOffer(context, mover), there: there.direct };
     const transport = await chooseTransport(context, to, offers);
-    return { how: "live", running, disks, copied, transport, acceptsHistory: there.acceptsHistory === true };
+    return { how: "live", running, disks, copied, transport };
   }
   const lacksData = there.lacksDisk && context.startCheck.waiver(guest) === undefined;
   // Before a host's first report, an obstacle to a live migration may also prevent a restart.
@@ -73,15 +70,12 @@ export async function runningJob(
   return exports.isCloning(guest) ? "a clone" : (await hypervisors.of(guest)).histories?.jobs(guest)?.name;
 }
 
-function snapshotObstacle(to: HostId, [copied]: readonly OfferedDisk[], isAccepted: boolean): Obstacle | undefined {
-  if (copied !== undefined)
-    return {
-      why: `a copy of ${copied.path} would lose its snapshots`,
-      remedy: "delete the snapshots, or stop the guest and move its images to shared storage",
-    };
-  return isAccepted
-    ? undefined
-    : { why: `the release on ${to} cannot receive its snapshots`, remedy: `upgrade Berth on ${to}` };
+function snapshotObstacle([copied]: readonly OfferedDisk[]): Obstacle | undefined {
+  if (copied === undefined) return undefined;
+  return {
+    why: `a copy of ${copied.path} would lose its snapshots`,
+    remedy: "delete the snapshots, or stop the guest and move its images to shared storage",
+  };
 }
 
 function kindOn({ readiness }: MigrationContext, guest: GuestId, to: HostId) {

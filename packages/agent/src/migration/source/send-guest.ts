@@ -36,7 +36,7 @@ export async function sendGuest(departure: Departure, mover: MigrationDriver, op
   const method = await preflight(context, mover, guest, to);
   if (method.how !== "live") throw refusal(method.how, method);
   const { histories } = await context.hypervisors.of(guest);
-  let history = method.acceptsHistory ? await histories?.read(guest) : undefined;
+  let history = await histories?.read(guest);
   try {
     if (history?.packed) {
       history = await promiseOf(context.recorder.machine.detachHistory(guest));
