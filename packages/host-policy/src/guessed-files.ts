@@ -5,6 +5,7 @@ import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { readBytes } from "@berth/runtime/state/read-file";
 import { decodeStoredText } from "@berth/runtime/state/stored-text";
 import { readHostFacts } from "./host-facts/host-facts.ts";
+import { probeHypervisors } from "./host-facts/hypervisor-probe.ts";
 import { evaluateFiles } from "./policy-evaluation.ts";
 import { createPolicyWorld } from "./policy-world.ts";
 import { withYaml } from "./policy-yaml.ts";
@@ -20,7 +21,7 @@ export async function refuseGuessedFiles(config: BerthConfig): Promise<void> {
     // The guessed text may name further files.
     return guessed ?? file;
   };
-  const facts = readHostFacts(config.stateDir, { hypervisors: [] });
+  const facts = readHostFacts(config.stateDir, await probeHypervisors(config));
   await withYaml(() => evaluateFiles({ files: [], config }, facts, { ...world, readFile }));
   if (problems.size > 0) throw new AgentError("POLICY_INVALID", [...problems].join("\n"));
 }

@@ -58,8 +58,10 @@ function decodeFile(path: string, bytes: Buffer): DecodedText {
 
 function readPolicyFile(path: string, allowPipe = false): FileRead {
   try {
-    const decoded = decodeFile(path, readBytes(path, "policy", { allowPipe }));
-    return decoded.ok && decoded.encoding === "UTF-8" ? { ok: true, text: decoded.text } : decoded;
+    const bytes = readBytes(path, "policy", { allowPipe });
+    const decoded = decodeFile(path, bytes);
+    if (!decoded.ok) return { ...decoded, garbled: bytes.toString() };
+    return decoded.encoding === "UTF-8" ? { ok: true, text: decoded.text } : decoded;
   } catch (error) {
     return { ok: false, error: readFailure(error) };
   }

@@ -6,7 +6,7 @@ import { testDirectory } from "../../../test/support/test-directory.ts";
 import { refuseGuessedFiles } from "../src/guessed-files.ts";
 
 const policy = `bundle agent main { # größer
-  vars: "names" data => readjson("$(this.promise_dirname)/guests.json");
+  vars: hypervisor_kvm:: "names" data => readjson("$(this.promise_dirname)/guests.json");
   guest_environments: "$(names)" environment_host => "any";
 }`;
 
@@ -15,7 +15,7 @@ function checkPolicy(entryEncoding: BufferEncoding, dataEncoding: BufferEncoding
   const entry = join(stateDir, "promises.cf");
   writeFileSync(entry, policy, entryEncoding);
   writeFileSync(join(stateDir, "guests.json"), '["läden"]', dataEncoding);
-  return refuseGuessedFiles({ ...defaultConfig, stateDir, policyPath: entry });
+  return refuseGuessedFiles({ ...defaultConfig, embedded: true, stateDir, policyPath: entry });
 }
 
 test("an upgrade accepts a policy in UTF-8", async () => {

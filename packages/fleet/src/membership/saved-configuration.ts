@@ -1,9 +1,13 @@
 /** Saves a host's configuration directory for a backup, and restores it without replacing an operator's files. */
+
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { readAgentConfig } from "@berth/runtime/config/config-reader";
+import { decodeText } from "@berth/runtime/process/decoded-text";
+import { declaredCodePage } from "@berth/runtime/process/xml-encoding";
 import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import { readBytes } from "@berth/runtime/state/read-file";
+import { decodeStoredText } from "@berth/runtime/state/stored-text";
 import { z } from "zod";
 
 export const configurationSchema = z.object({
@@ -66,13 +70,16 @@ export async function restoreConfiguration(files: readonly SavedFile[], configFi
   const differing = files
     .map((file) => ({ file, path: pathOf(file.name, configFile) }))
     .map((each) => ({ ...each, present: existsSync(each.path) ? readBytes(each.path, "state") : undefined }))
-    .filter(({ file, present }) => present?.toString("base64") !== file.base64);
+    .filter(({ file, present }) => {
+      const saved = Buffer.from(file.base64, "base64");
+      return !present?.equals(saved) && !present?.equals(inReadableEncoding(saved));
+    });
   const installed: typeof differing = [];
   try {
     for (const each of differing) {
       const { file, path, present } = each;
       if (file.isForReference || (present !== undefined && !(file.name === mainName && isUnedited(present)))) continue;
-      install(path, Buffer.from(file.base64, "base64"), file.mode);
+      install(path, inReadableEncoding(Buffer.from(file.base64, "base64")), file.mode);
       installed.push(each);
     }
     if (installed.length > 0)
@@ -84,6 +91,12 @@ export async function restoreConfiguration(files: readonly SavedFile[], configFi
     }
   }
   return differing.filter((each) => !installed.includes(each)).map(({ file }) => file);
+}
+
+/** Release 0.5.0 has saved files in encodings that it guessed. They are installed as UTF-8. */
+function inReadableEncoding(saved: Buffer): Buffer {
+  const guessed = decodeText(saved).ok || declaredCodePage(saved) ? undefined : decodeStoredText(saved);
+  return guessed?.ok && !guessed.text.includes("\0") ? Buffer.from(guessed.text) : saved;
 }
 
 function pathOf(name: string, configFile: string): string {

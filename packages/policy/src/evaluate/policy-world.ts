@@ -9,7 +9,8 @@ export interface FileStatus {
 /** `encoding` is set unless the file is plain UTF-8, for example to `UTF-16LE`. */
 export type FileRead =
   | { readonly ok: true; readonly text: string; readonly encoding?: string }
-  | { readonly ok: false; readonly error: string };
+  /** `garbled` is set if only the encoding is at fault. It is the text with a mark for each invalid byte. */
+  | { readonly ok: false; readonly error: string; readonly garbled?: string };
 
 /** As `lstat` returns them, without following symbolic links. Times are whole seconds since the Unix epoch. */
 export interface FileDetails {

@@ -48,7 +48,8 @@ export const accountFunctions = {
 
 function entriesOf(file: "passwd" | "group", { world }: FunctionContext): string[][] {
   const read = world.readFile(`/etc/${file}`);
-  const lines = read.ok ? read.text.split("\n") : [];
+  // A person's full name may be in any encoding.
+  const lines = (read.ok ? read.text : read.garbled)?.split("\n") ?? [];
   return lines.filter((line) => line !== "" && !line.startsWith("#")).map((line) => line.split(":"));
 }
 

@@ -1,4 +1,5 @@
 import { scalar } from "../evaluate/policy-value.ts";
+import type { FileRead } from "../evaluate/policy-world.ts";
 import { type Argument, type FunctionContext, type FunctionFamily, parameter, textAt } from "./function-types.ts";
 import { numberAt } from "./number-functions.ts";
 import { selectMatching } from "./pattern-argument.ts";
@@ -25,16 +26,16 @@ export const fileFunctions = {
   regline: {
     parameters: [parameter("pattern", "regex"), parameter("file", "path")],
     returns: "class",
-    apply: (args, context) => {
-      const selected = matchingLines(args, context);
+    apply: (args, context, position) => {
+      const selected = matchingLines(args, context, position);
       return selected === undefined ? undefined : selected.length > 0;
     },
   },
   countlinesmatching: {
     parameters: [parameter("pattern", "regex"), parameter("file", "path")],
     returns: "int",
-    apply: (args, context) => {
-      const selected = matchingLines(args, context);
+    apply: (args, context, position) => {
+      const selected = matchingLines(args, context, position);
       return selected === undefined ? undefined : scalar(String(selected.length), "int");
     },
   },
@@ -47,10 +48,19 @@ export function readText(
   position: Argument["position"],
 ): string | undefined {
   const path = textAt(args, at);
-  const file = context.world.readFile(path);
+  const file = readInput(path, context, position);
   if (file.ok) return file.text;
-  context.fail("POLICY_FILE_UNREADABLE", `cannot read ${path}: ${file.error}`, position, "warning");
+  if (file.garbled === undefined)
+    context.fail("POLICY_FILE_UNREADABLE", `cannot read ${path}: ${file.error}`, position, "warning");
   return undefined;
+}
+
+/** A file that cannot be decoded fails the whole policy, because to take it for missing could stop guests. */
+export function readInput(path: string, context: FunctionContext, position: Argument["position"]): FileRead {
+  const file = context.world.readFile(path);
+  if (!file.ok && file.garbled !== undefined)
+    context.fail("POLICY_FILE_UNREADABLE", `cannot read ${path}: ${file.error}`, position, "error");
+  return file;
 }
 
 /** Truncates `text` to the byte limit in the argument at index `at`. A missing or zero limit means no limit. */
@@ -64,8 +74,12 @@ function withoutOnlyLineEnd(text: string): string {
   return /^([^\r\n]*)(?:\r\n?|\n)$/.exec(text)?.[1] ?? text;
 }
 
-function matchingLines(args: readonly Argument[], context: FunctionContext): string[] | undefined {
-  const file = context.world.readFile(textAt(args, 1));
+function matchingLines(
+  args: readonly Argument[],
+  context: FunctionContext,
+  position: Argument["position"],
+): string[] | undefined {
+  const file = readInput(textAt(args, 1), context, position);
   if (!file.ok) return [];
   const lines = file.text.split(/\r\n|\n|\r/);
   if (lines.at(-1) === "") lines.pop();

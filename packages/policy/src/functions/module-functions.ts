@@ -3,10 +3,12 @@
  * `=name=text`, `@name={"a","b"}`, `%name=JSON` and `^context=bundle`. By default, its variables belong to a bundle
  * named after the module.
  */
+
 import { parseJson } from "../evaluate/json-value.ts";
 import { data, list, type PolicyValue, scalar } from "../evaluate/policy-value.ts";
 import { canonify } from "../hard-classes/canonify.ts";
 import { runCommand } from "./command-functions.ts";
+import { readInput } from "./file-functions.ts";
 import { type FunctionContext, type FunctionFamily, parameter, textAt } from "./function-types.ts";
 
 export const moduleFunctions = {
@@ -25,8 +27,8 @@ export const moduleFunctions = {
   read_module_protocol: {
     parameters: [parameter("file", "path")],
     returns: "class",
-    apply: (args, context) => {
-      const file = context.world.readFile(textAt(args, 0));
+    apply: (args, context, position) => {
+      const file = readInput(textAt(args, 0), context, position);
       if (file.ok) applyModuleOutput(file.text, textAt(args, 0), context);
       return file.ok;
     },
