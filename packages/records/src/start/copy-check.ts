@@ -78,12 +78,13 @@ function* examine(
   const file: ImageFile = { path, inode, stamp, format };
   const layout = yield* ports.readImage(file, isForeign);
   if (layout.is === "unknown") return { problem: `cannot be checked: ${layout.why}`, isUnknown: true };
-  const { shortfall, isUnfinished, backing }: Partial<ImageLayout> = layout.is === "read" ? layout : {};
+  if (layout.is !== "read") return {};
+  const { shortfall, isUnfinished, backing } = layout;
   // A crash can leave the weaker signs too, so they count only if something other than the guest has written the file.
   if (shortfall !== undefined && (isForeign || !(shortfall.mayBeUnsynced || size?.isShort)))
     return incomplete(`it has ${stamp.bytes} bytes, and its qcow2 tables need at least ${shortfall.neededBytes}`);
   if (isUnfinished && isForeign) return incomplete("the tool that last wrote it has not reached its end");
-  if (layout.is === "read" && layout.dataFile !== undefined) {
+  if (layout.dataFile !== undefined) {
     const [data] = yield* ports.inspectDisks([sourceAt(layout.dataFile)]);
     if (data?.stamp !== undefined && data.stamp.bytes < layout.virtualBytes)
       return incomplete(`its data file ${layout.dataFile} has ${data.stamp.bytes} of ${layout.virtualBytes} bytes`);

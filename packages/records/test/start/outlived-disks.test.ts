@@ -13,7 +13,7 @@ test("the record of a deletion notes when each former disk was last written", ()
   const xml = `<domain><metadata><berth-left:disks>${disks.join("")}</berth-left:disks></metadata></domain>`;
   const inspectDisks = (sources: readonly { place: string }[]) =>
     immediately(() => sources.map(({ place }) => (place === "/vm/gone" ? missing : file(5))));
-  const backingChain = (path: string) => immediately(() => (path === "/vm/db" ? ["/vm/base"] : undefined));
+  const backingChain = (path: string) => immediately(() => (path === "/vm/gone" ? undefined : ["/vm/base"]));
   expect(startingHost().finish(outlivedDisks({ inspectDisks, backingChain }, onDisk({ xml })))).toEqual([
     { path: "/vm/db", modifiedMs: 5, bytes: 1 },
     { path: "/vm/base", modifiedMs: 5, bytes: 1 },
