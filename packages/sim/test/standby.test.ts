@@ -71,3 +71,12 @@ test("guests whose names fill several datagrams are judged together", () => {
   expect(afterStop([...guests(1024), neighbor]).hosts).toEqual(["h2", "h2", "h2", "h2", "h2"]);
   expect(afterStop([...guests(2048), neighbor]).hosts).toEqual([undefined, "h1", "h1", "h1", "h2"]);
 });
+
+test.each(["fleet", "host/h1", "guest/web1"] as const)(
+  "a guest fails over once the hold of %s has ended",
+  (subject) => {
+    const hold = (forMs: number): Fault => ({ kind: "hold", host: 1, subject, atMs: 25_000, forMs });
+    expect(afterStop([{ eligible: [0, 1] }], [hold(10_000)]).hosts).toEqual(["h2"]);
+    expect(afterStop([{ eligible: [0, 1] }], [hold(200_000)]).hosts).toEqual([undefined]);
+  },
+);

@@ -4,7 +4,6 @@ import type { StandbyGuest } from "../base/standby-types.ts";
 import type { Now } from "../base/time.ts";
 import type { GuestId, PromisedGuest } from "../base/types.ts";
 import type { ControllerContext } from "../guests/context.ts";
-import { isHeld } from "../guests/orders/held-guests.ts";
 import { needsNoLease } from "../guests/running/pinning.ts";
 import { ownedClaim } from "../guests/state/claim.ts";
 import type { GuestState } from "../guests/state.ts";
@@ -42,13 +41,16 @@ export class StandbyGuests {
   }
 }
 
-/** Includes claims and releases in progress, during which the register may name this host. */
+/**
+ * Includes claims and releases in progress, during which the register may name this host. It also includes held guests,
+ * because a hold may end before the agent returns: the peers refuse such a guest for as long as its hold lasts.
+ */
 function isExpectedHere(context: ControllerContext, g: GuestState): boolean {
-  const { self, holds, holder, claimant } = context;
+  const { self, holder, claimant } = context;
   const isNamed = g.known?.owner === self && g.known.inc === holder.identity.inc;
   const isClaiming = g.phase === "claiming" && claimant.isProposing(g.guest);
   if (!isNamed && !isClaiming && (g.claim.is === "free" || g.claim.is === "lost")) return false;
-  return ownedClaim(g)?.pausedByHand !== true && !isHeld(context, g) && !holds.holdsHost(self);
+  return ownedClaim(g)?.pausedByHand !== true;
 }
 
 /** Returns `known` itself if it is still correct. */
