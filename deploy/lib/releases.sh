@@ -100,6 +100,7 @@ install_active_release_files() {
 }
 
 downgrade_guard=/etc/berth/conf.d/00-refused-release.yaml
+kept_release=/usr/lib/berth/.previous
 
 # refuses_release VERSION: succeeds, and says why, if that release must not follow this one on a host.
 refuses_release() {
@@ -130,6 +131,17 @@ has_unfinished_job() {
 block_older_release() {
   printf '%s\n' "# Keeps an earlier release from becoming active. Installing release 0.6.0 or later again removes this file." \
     "refuse_outdated_release: true" > "$root$downgrade_guard"
+  print_line "  Before anything else, install this release again: the refusal leaves the package half configured." >&2
+  # The refused release deletes its own directory, which may be the one that `back` needs.
+  [ ! -d "$root$releases/previous/" ] || [ -d "$root$kept_release" ] || cp -al "$root$releases/previous/." "$root$kept_release"
+}
+
+unblock_older_release() {
+  rm -f "$root$downgrade_guard"
+  [ -d "$root$kept_release" ] || return 0
+  if [ -L "$root$releases/previous" ] && [ ! -d "$root$releases/previous/" ]; then
+    mv "$root$kept_release" "$root$releases/$(readlink "$root$releases/previous")"
+  else rm -rf "$root$kept_release"; fi
 }
 
 # The package has made this check in its preinst.
@@ -142,6 +154,8 @@ roll_back() {
   [ -d "$root$releases/previous/" ] || { fail "cannot roll back: no earlier release is installed on this host"; exit 1; }
   name=$(readlink "$root$releases/previous")
   if refuses_release "$name"; then fail "nothing was changed"; exit 1; fi
+  # @until 0.7.0: release 0.5.0 still works with older hosts.
+  case $name in 0.5.*) ;; *) refuse_outdated_hosts ;; esac
   test_release || { fail "release $name failed to run on this host (see above): nothing was changed"; exit 1; }
   activate_release "$name"
   install_active_release_files

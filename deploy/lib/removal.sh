@@ -106,12 +106,9 @@ uninstall_all() {
     systemctl -q disable --now berth-dead-man.service 2> /dev/null || true
     stop_stray_dead_man
   fi
-  for unit in $units; do
-    rm -f "$root"/etc/systemd/system/*.wants/"$unit"
-    remove "/etc/systemd/system/$unit"
-  done
+  for unit in $units; do remove_unit "$unit"; done
   if is_live_host; then systemctl daemon-reload; fi
-  rm -rf "$root$releases"/*-???????? "$root$current" "$root$releases/previous"
+  rm -rf "$root$releases"/*-???????? "$root$current" "$root$releases/previous" "$root$kept_release"
   for driver in $drivers; do
     for path in "/etc/libvirt/hooks/$driver.d/50-berth" "/etc/libvirt/hooks/$driver"; do
       if is_ours "$path"; then remove "$path"; fi

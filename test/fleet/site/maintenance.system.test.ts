@@ -16,6 +16,14 @@ test("the timer is disabled, and its service does nothing while no reboot is req
   expect(site.status("h1")?.maintenance).toBeUndefined();
 });
 
+test("a host of the fleet refuses to sleep, unless its operator allows that", () => {
+  // This unit depends on the target as systemd's own do, but it does not put the machine to sleep.
+  const sleep = () => site.run("h1", "systemd-run --wait -p Requires=sleep.target -p After=sleep.target true").status;
+  expect(sleep()).not.toBe(0);
+  site.on("h1", "systemctl disable berth-awake.service");
+  expect(sleep()).toBe(0);
+});
+
 test("three hosts that begin at once reboot in turn", async () => {
   for (const host of ["h1", "h2"]) maintain(host, "--reboot -- sh -c 'hostname >> /share/updated'");
   site.on("h3", "touch /run/reboot-required && systemctl start --no-block berth-maintain.service");

@@ -45,6 +45,7 @@ describe("deploy/set-up.sh", () => {
       "/etc/needrestart/conf.d/berth.conf",
       "/etc/systemd/system/berth-agent.path",
       "/etc/systemd/system/berth-agent.service",
+      "/etc/systemd/system/berth-awake.service",
       "/etc/systemd/system/berth-dead-man.service",
       "/etc/systemd/system/berth-maintain.service",
       "/etc/systemd/system/berth-maintain.timer",
@@ -147,6 +148,9 @@ describe("deploy/set-up.sh", () => {
     }
     setUp({}, "before-version", "0.5.0+2026.abc");
     expect(filesBelow(root)).toContain("/etc/berth/conf.d/00-refused-release.yaml");
+
+    // That release removes its own directory when the guard makes it fail.
+    rmSync(join(root, releases, older), { recursive: true });
 
     store("done");
     expect(setUp().status).toBe(0);
