@@ -74,6 +74,15 @@ test("the set-up refuses a share that other users can read unless that is accept
   await backups.berth(setUp(point));
 });
 
+test("a key is written only with a passphrase where other users could read it", async () => {
+  await backups.site.sh("echo secret > passphrase");
+  for (const command of ["fleet key export", "fleet backup", `backup setup ${point} --key-file`])
+    expect(await backups.refusal(`${command} /run/smb/key`)).toContain("other users could read /run/smb/key");
+  expect(await backups.site.sh("ls smb")).not.toContain("key");
+  await backups.berth(`fleet key export /run/smb/key --passphrase-file ${nasPath}/passphrase`);
+  expect(await backups.site.sh("cat smb/key")).toContain('"sealed"');
+});
+
 test("no command and no policy makes a backup's file a disk, a medium or a base image", async () => {
   await backups.berth("backup create db");
   const image = `${await lastOf("db")}/vda.qcow2`;

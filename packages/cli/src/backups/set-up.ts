@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { realpathSync, rmSync, writeFileSync } from "node:fs";
+import { realpathSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import {
   newRecoveryKey,
@@ -15,6 +15,7 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { type BackupPlan, backupPlanKey, backupPlanSchema } from "@berth/runtime/config/backup-plan";
 import { fleetValues, readFleetSettings } from "@berth/runtime/config/fleet-settings";
 import { syncDirectory, writeFileAtomically } from "@berth/runtime/state/atomic-file";
+import { createPrivateFile } from "@berth/runtime/state/private-file";
 import { readOrUndefined } from "@berth/runtime/state/read-text";
 import { CliError } from "../core/cli-error.ts";
 import type { Session } from "../core/session.ts";
@@ -132,9 +133,10 @@ function writeKeyFile(file: string, directory: string, key: RecoveryKey | undefi
   if (`${real(dirname(resolve(file)))}/`.startsWith(`${real(directory)}/`))
     throw new CliError("REFUSED", `${file} is in the backup directory, whose readers must not get the key`);
   try {
-    writeFileSync(file, `${JSON.stringify(key)}\n`, { mode: 0o600, flag: "wx", flush: true });
+    createPrivateFile(file, `${JSON.stringify(key)}\n`, "Name a file on another file system.");
     syncDirectory(dirname(file));
   } catch (cause) {
+    if (cause instanceof AgentError) throw cause;
     throw new CliError("USAGE", `--key-file: ${file} cannot be written: ${reasonOf(cause)}`, { cause });
   }
 }

@@ -1,8 +1,9 @@
-import { spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { release as kernel, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { hiddenSecret, redact, redactJson } from "@berth/model";
+import { reasonOf } from "@berth/runtime/agent-error";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import { diskFenceWords } from "@berth/runtime/config/disk-fence";
 import type { FenceParameters } from "@berth/runtime/config/fencing";
@@ -86,10 +87,12 @@ function redactFile(name: string, text: string): string {
 }
 
 function pack(directory: string, name: string, path: string): void {
-  const { status, stderr, error } = spawnSync("tar", ["-czf", path, "-C", directory, name], { encoding: "utf8" });
-  if (status === 0) return;
-  const why = error?.message ?? stderr.trim();
-  throw new CliError("NOT_FOUND", `${path} cannot be written: ${why}`, { exitCode: exitCodes.error });
+  try {
+    const archive = execFileSync("tar", ["-czf", "-", "-C", directory, name], { maxBuffer: Infinity, stdio: "pipe" });
+    writeFileSync(path, archive, { mode: 0o600, flag: "wx" });
+  } catch (cause) {
+    throw new CliError("NOT_FOUND", `${path} cannot be written: ${reasonOf(cause)}`, { exitCode: exitCodes.error });
+  }
 }
 
 async function bundleFiles(options: Options, session: Session): Promise<readonly BundleFile[]> {

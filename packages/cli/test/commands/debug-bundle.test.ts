@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import type { FakeAgent } from "../support/fake-agent.ts";
@@ -20,6 +20,7 @@ describe("berth debug bundle", () => {
     writeFileSync(join(directory, "h1", "events.jsonl"), `${JSON.stringify(life)}\n`);
     const file = join(directory, "bundle.tar.gz");
     expect(await run(["debug", "bundle", file, ...at])).toMatchObject({ exitCode: 0 });
+    expect(statSync(file).mode & 0o777).toBe(0o600);
     const { stdout: text } = spawnSync("tar", ["-xzOf", file], { encoding: "utf8", maxBuffer: 1 << 28 });
     const names = spawnSync("tar", ["-tzf", file], { encoding: "utf8" }).stdout;
     for (const name of ["about.json", "doctor.json", "status.json", "events.jsonl", "state-files.txt"]) {

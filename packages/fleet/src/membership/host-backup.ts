@@ -6,7 +6,7 @@
  * The guests and the configuration are further entries of `files`, so that earlier releases can restore a new backup.
  */
 
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { StopOrder } from "@berth/claims";
 import { operands } from "@berth/model";
@@ -14,6 +14,7 @@ import { hostKeyFile } from "@berth/p2p/identity/host-key";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { fleetSettingsPath } from "@berth/runtime/config/fleet-settings";
 import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
+import { createPrivateFile } from "@berth/runtime/state/private-file";
 import { readBytes } from "@berth/runtime/state/read-file";
 import { z } from "zod";
 import { openRecordStore } from "../store/open-record-store.ts";
@@ -22,6 +23,7 @@ import { fleetPaths, lockFleetFiles, readJson, writeJson } from "./fleet-files.t
 import { openFleetHome, recordVoter, refuseSecondFleet } from "./fleet-home.ts";
 import { fleetKeyFile, recoveryKeyFile } from "./fleet-key.ts";
 import { keyCopiesPath } from "./key-copies.ts";
+import { passphraseRemedy } from "./key-export.ts";
 import { pushedPolicyPath } from "./pushed-policy-path.ts";
 import { guestsToSave, savedGuestsFile } from "./rebuild-files.ts";
 import {
@@ -134,7 +136,7 @@ export async function backUpHost(stateDir: string, init: BackupInit): Promise<Wr
       passphrase === undefined
         ? { files }
         : { sealed: await sealBytes(Buffer.from(JSON.stringify(files)), [fleet, host, at], passphrase) };
-    writeFileSync(file, `${JSON.stringify({ ...head, ...secret })}\n`, { mode: 0o600, flag: "wx", flush: true });
+    createPrivateFile(file, `${JSON.stringify({ ...head, ...secret })}\n`, passphraseRemedy(passphrase));
     return written;
   } catch (error) {
     if (error instanceof AgentError) throw error;

@@ -1,6 +1,7 @@
-import { existsSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { operands } from "@berth/model";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { createPrivateFile } from "@berth/runtime/state/private-file";
 import { readBytes, readFailure } from "@berth/runtime/state/read-file";
 import { decodeSecret } from "@berth/runtime/state/stored-text";
 import { z } from "zod";
@@ -43,6 +44,11 @@ export interface ExportInit {
   readonly passphrase?: string | undefined;
 }
 
+/** Without a passphrase, only a file's mode protects a key. */
+export function passphraseRemedy(passphrase: string | undefined): string | undefined {
+  return passphrase === undefined ? "add --passphrase, or name a file on another file system" : undefined;
+}
+
 /**
  * @throws AgentError NOT_AUTHORISED without the key, OPERATION_FAILED on a failed write, and as `openFleetHome` does
  */
@@ -57,12 +63,9 @@ export async function exportFleetKey(stateDir: string, { file, nowMs, passphrase
       ? { key: Buffer.from(raw).toString("base64") }
       : { sealed: await sealBytes(raw, [fleet, fingerprint], passphrase) };
   try {
-    writeFileSync(file, `${JSON.stringify({ ...head, ...secret }, undefined, 2)}\n`, {
-      mode: 0o600,
-      flag: "wx",
-      flush: true,
-    });
+    createPrivateFile(file, `${JSON.stringify({ ...head, ...secret }, undefined, 2)}\n`, passphraseRemedy(passphrase));
   } catch (error) {
+    if (error instanceof AgentError) throw error;
     const remedy = "specify a new file in an existing directory";
     throw new AgentError("OPERATION_FAILED", `${file} cannot be written: ${reasonOf(error)}`, { cause: error, remedy });
   }
