@@ -124,9 +124,7 @@ export class Consoles implements Service {
       const code = forwardedCodes.find((known) => known === failure.code) ?? "OPERATION_FAILED";
       throw new AgentError(code, failure.message, failure.remedy === undefined ? {} : { remedy: failure.remedy });
     }
-    if (outcome.reason !== "unsupported") throw this.#unreachable(host);
-    const remedy = `upgrade it, or run \`virsh console\` on ${host}`;
-    throw new AgentError("OPERATION_INVALID", `the release on ${host} is too old to serve consoles`, { remedy });
+    throw this.#unreachable(host);
   }
 
   #unreachable(host: HostId): AgentError {
@@ -146,10 +144,11 @@ export class Consoles implements Service {
   }
 
   #authorize(host: HostId): void {
-    const role = this.#deps.membership.members.members.find(({ hostId }) => hostId === host)?.role;
-    if (role !== undefined && role !== "observer") return;
-    throw new AgentError("NOT_AUTHORISED", `${host} is an observer or no longer a member: it cannot use consoles`, {
-      remedy: "run it on a host whose role is voter or member",
+    const member = this.#deps.membership.members.members.find(({ hostId }) => hostId === host);
+    if (member?.hypervisor === true && member.role !== "observer") return;
+    const what = member === undefined || member.role === "observer" ? "an observer or no longer a member" : "a witness";
+    throw new AgentError("NOT_AUTHORISED", `${host} is ${what}: it cannot use consoles`, {
+      remedy: "run it on a host that runs guests",
     });
   }
 

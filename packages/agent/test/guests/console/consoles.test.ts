@@ -6,9 +6,10 @@ import { deliver, hostContext } from "../../core/host-context.ts";
 async function responseTo(from: string) {
   const context = hostContext("h1");
   const members = [
-    { hostId: "h1", role: "voter" },
-    { hostId: "h2", role: "member" },
-    { hostId: "h3", role: "observer" },
+    { hostId: "h1", role: "voter", hypervisor: true },
+    { hostId: "h2", role: "member", hypervisor: true },
+    { hostId: "h3", role: "observer", hypervisor: true },
+    { hostId: "witness", role: "voter", hypervisor: false },
   ];
   const dependencies = {
     ...context,
@@ -23,15 +24,15 @@ async function responseTo(from: string) {
   return context.sent[0]?.notice;
 }
 
-it("refuses observers and former members before checking the guest", async () => {
+it("refuses observers, witnesses and former members before checking the guest", async () => {
   expect(await responseTo("h2")).toMatchObject({ failure: { message: "h1 does not own web1" } });
-  for (const from of ["h3", "removed"])
+  for (const from of ["h3", "witness", "removed"])
     expect(await responseTo(from)).toMatchObject({ body: null, failure: { code: "NOT_AUTHORISED" } });
 });
 
 /** Returns h2's consoles, connected to those of h1, which owns no guest. */
-function connectedCaller({ state = "up", isSupported = true } = {}): Consoles {
-  const members = ["h1", "h2"].map((hostId) => ({ hostId, role: "voter" }));
+function connectedCaller({ state = "up" } = {}): Consoles {
+  const members = ["h1", "h2"].map((hostId) => ({ hostId, role: "voter", hypervisor: true }));
   const hosts = new Map<string, Consoles>();
   for (const { hostId } of members) {
     const network = {
@@ -39,7 +40,6 @@ function connectedCaller({ state = "up", isSupported = true } = {}): Consoles {
       members: () => members.map((member) => ({ member, state })),
       onPeerDown: () => () => {},
       sendNotice(to: string, notice: Parameters<typeof deliver>[2]) {
-        if (!isSupported) return { kind: "dropped", reason: "unsupported" };
         deliver(hosts.get(to), hostId, notice);
         return { kind: "queued" };
       },
@@ -67,9 +67,7 @@ it.each(["h1", "h2"])("returns the replies and errors of %s to a caller on h2", 
   await expect(caller.call(host, "read", { session: "short" })).rejects.toMatchObject(invalid);
 });
 
-it.each([
-  [{ state: "down" }, "AGENT_UNREACHABLE"],
-  [{ isSupported: false }, "OPERATION_INVALID"],
-])("fails a call to a host that is down or too old: %j", async (peer, code) => {
-  await expect(connectedCaller(peer).call("h1", "close", { session })).rejects.toMatchObject({ code });
+it("fails a call to a host that is down", async () => {
+  const call = connectedCaller({ state: "down" }).call("h1", "close", { session });
+  await expect(call).rejects.toMatchObject({ code: "AGENT_UNREACHABLE" });
 });
