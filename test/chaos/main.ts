@@ -78,7 +78,6 @@ const guests = Array.from({ length: Number(values.guests) }, (_, index) => ({
 })).map((guest) => (values.data ? withData(guest) : guest));
 const pinned = { name: pinnedGuest, host: "h1", disk: "unlocked" } as const;
 const promises = [...guests, values.data ? withData(pinned) : pinned];
-const config = ["guest_defaults: { on_isolated: run_if_pinned }"];
 
 const reports: EpisodeReport[] = [];
 const windowsMs: number[] = [];
@@ -117,7 +116,7 @@ function hasMore(): boolean {
 async function runFleets(): Promise<void> {
   while (hasMore()) {
     const later = Array.from({ length: hosts }, (_, index) => controlOf(`h${index + 1}`));
-    await using fleet = await Fleet.start({ hosts, profile, guests: promises, config, later, prepare, berth: false });
+    await using fleet = await Fleet.start({ hosts, profile, guests: promises, later, prepare, berth: false });
     running.add(fleet);
     const resets = new WatchdogResets(fleet);
     const library = buildSlowDisk(fleet.folder);

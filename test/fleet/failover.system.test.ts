@@ -14,7 +14,7 @@ const promised = ["lone", "pair", "roam"];
 beforeAll(async () => {
   fleet = await Fleet.start({
     guests: [
-      { name: "lone", host: "h1", disk: "locked" },
+      { name: "lone", host: "h1", disk: "locked", meta: ["on_isolated=pause"] },
       // Unlocked because one test runs this guest twice, which QEMU's lock would prevent.
       { name: "pair", host: "h1|h2", disk: "unlocked" },
       { name: "roam", disk: "locked" },

@@ -40,7 +40,7 @@ export async function disagreements(site: Site, model: Model): Promise<string[]>
       if (shown?.host !== place) found.push(`${host} shows ${name} on ${shown?.host}, but it runs on ${place}`);
       if (guest.isUnpromised) continue;
       if (shown && shown.owner !== place) found.push(`${host} shows ${shown.owner} as the owner of ${name}`);
-      const needsPin = model.layout.settings === "production" && guest.terms.hostClass === host;
+      const needsPin = guest.terms.hostClass === host;
       if (place === host && needsPin && !status.guests.pinned?.some((pin) => pin.name === name))
         found.push(`${name} is not pinned`);
       const isExplained = status.findings?.some(({ guests }) => guests.includes(name)) || model.held.size > 0;

@@ -66,10 +66,9 @@ export function tutorialStage(machines: MachineRoom): Stage {
 export async function formShop(machines: MachineRoom): Promise<void> {
   const on = (host: string, script: string) => machines.host(host).must(`set -e; cd; export USER=root; ${script}`);
   const install = "dpkg -i berth_*.deb";
-  const setting = "echo 'guest_defaults: { on_isolated: run_if_pinned }' > /etc/berth/conf.d/guests.yaml";
-  on("h1", `${install}; berth import --all --host any > site.cf; ${setting}`);
+  on("h1", `${install}; berth import --all --host any > site.cf`);
   on("h1", "berth fleet init --fleet shop --tokens 2 > /share/tokens");
-  on("h2", `${install}; ${setting}; BERTH_TOKEN=$(sed -n 1p /share/tokens) berth fleet join`);
+  on("h2", `${install}; BERTH_TOKEN=$(sed -n 1p /share/tokens) berth fleet join`);
   on("nas", `${install}; BERTH_TOKEN=$(sed -n 2p /share/tokens) berth witness`);
   await soon(machines, "h1", String.raw`[ $(berth fleet members | grep -cE '^\S+ +voter +yes') = 3 ]`);
   on("h1", "berth fleet key export /media/stick/shop.key");

@@ -82,7 +82,7 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     rejoiner#problems rejoiner#running replica-keeper#cleared replica-keeper#observing replica-keeper#promoting
     replica-keeper#watched run-details#queries standby-guests#listed start-check#overlaidUntilMs start-check#refused
     start-check#reverting state-recorder#aboutToCommit stop-commands#pending store-prober#guests vacancy#tookMs
-    work-queue#dirty`,
+    switch-watches switch-watches#unconfirmed work-queue#dirty`,
   "under no name": `
     dead-man-settings image-digests network.key restores record:config record:voter-active record:voter-next
     record:voter-quarantine-served record:voter-sealed`,

@@ -12,6 +12,7 @@ export * from "./base/profile.ts";
 export { isVoterCountAllowed, majority, recommendedVoters } from "./base/quorum.ts";
 export type * from "./base/ready.ts";
 export { defaultRetentionMs } from "./base/retention.ts";
+export * from "./base/shutdown-time.ts";
 export type { StandbyCharter } from "./base/standby-types.ts";
 export * from "./base/state-version.ts";
 export * from "./base/store-report.ts";
@@ -20,6 +21,8 @@ export * from "./base/time.ts";
 export type * from "./base/types.ts";
 export { createDeadMan } from "./dead-man/create-dead-man.ts";
 export type { DeadMan } from "./dead-man/dead-man.ts";
+export { liveDisksIn } from "./dead-man/live-disks.ts";
+export * from "./dead-man/switch-barriers.ts";
 export { collectSteps } from "./formats/collect-messages.ts";
 export { decodeGuestAdvert } from "./formats/guest-adverts.ts";
 export {

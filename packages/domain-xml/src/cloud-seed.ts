@@ -6,6 +6,8 @@ import { childNamed, childrenNamed, descend, newElement, textOf, type XmlElement
 
 /** Local to each host, whatever storage is shared, and writable under the agent's systemd unit. */
 export const seedDirectory = "/run/libvirt/berth/seeds";
+/** Has the seeds of guests that were left to libvirt. It outlives a reboot and a purge of Berth. */
+export const keptSeedDirectory = "/var/lib/libvirt/cloud-init-seeds";
 
 const userDataName = "seed:user-data";
 const setupName = "setup:cloud-init";

@@ -84,6 +84,10 @@ export interface Hypervisor {
   efiImages(paths: readonly string[]): Promise<ReadonlySet<string>>;
   /** Describes the disks whose I/O errors have paused a domain. Absent if the hypervisor does not report them. */
   failedDisks?(name: string): Promise<readonly string[]>;
+  /** The bytes that a running guest has written to its disks. Never rejects. Absent if the hypervisor has no count. */
+  writtenBytes?(name: string): Promise<number | undefined>;
+  /** Hides cloud-init secrets that other users can read. Returns the error for each domain for which that failed. */
+  hideSecrets?(): Promise<ReadonlyMap<string, unknown>>;
   /** Advances the clock after a pause, if the guest has a guest agent. Returns at once and delays no other call. */
   correctClock?(name: string): void;
   /** `force` resets the guest instead of asking it. The guest keeps its process, and a paused guest stays paused. */

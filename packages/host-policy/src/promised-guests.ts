@@ -33,7 +33,7 @@ export interface StartResources {
 }
 
 export interface RuleSources {
-  readonly shutdownTimeoutMs: number;
+  readonly shutdownTimeoutMs?: number | undefined;
   readonly diskFence: string;
   readonly fencing?: FencingConfig;
   readonly guestDefaults: GuestRule;
@@ -56,6 +56,7 @@ export function promisedGuests(
   const placements = promisedPlacements({ promises, guarded });
   const isolated = isolatedNetworks([...promises, ...guarded]);
   const fence = (rules.fencing?.devices.length ?? 0) > 0 ? "command" : diskFenceOf(rules.diskFence);
+  const timeout = rules.shutdownTimeoutMs !== undefined && { shutdownMs: rules.shutdownTimeoutMs };
   for (const promise of promises) {
     if (promise.kind !== "guest" || promise.action.policy !== "fix") continue;
     const { rule, findings } = guestRule(promise, rules);
@@ -63,10 +64,9 @@ export function promisedGuests(
     const resources = resourcesOf(promise);
     const guest = promisedGuest(promise, rule, resources);
     const diskFence = rule.mode === "quorum" && !isManagedType(promise.type) ? fence : undefined;
-    const shutdownMs = rules.shutdownTimeoutMs;
     guests.set(promise.name, {
       ...withNetworkAffinity({ ...guest, ...placements.get(promise) }, promise, isolated, resources.recordedXml),
-      shutdownMs,
+      ...timeout,
       ...(diskFence !== undefined && { diskFence }),
       ...(rule.mode === "quorum" && resources.acquiresDisks === true && { acquiresDisks: true }),
     });
@@ -74,13 +74,12 @@ export function promisedGuests(
   for (const promise of guarded) {
     if (guests.has(promise.name) || promise.action.policy !== "fix") continue;
     const guest = promisedGuest(promise, guestRule(promise, rules).rule, resourcesOf(promise));
-    const shutdownMs = rules.shutdownTimeoutMs;
     guests.set(promise.name, {
       ...withNetworkAffinity({ ...guest, ...placements.get(promise) }, promise, isolated, undefined),
       classMatch: false,
       eligible: false,
       guarded: true,
-      shutdownMs,
+      ...timeout,
     });
   }
   return { guests: [...guests.values()], diagnostics };

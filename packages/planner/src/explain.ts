@@ -50,7 +50,7 @@ export function describeStep(step: Step): string {
     case "suspend-domain":
       return `suspend ${step.domain}`;
     case "shutdown-domain":
-      return `shut down ${step.domain}, destroy it after ${step.timeoutMs / 1000} s`;
+      return `shut down ${step.domain}, destroy it after ${step.timeoutMs / 1000} s${step.awaitsWrites ? " unless it still writes" : ""}`;
     case "destroy-domain":
       return `destroy ${step.domain}`;
     case "undefine-domain":

@@ -6,8 +6,8 @@ import type { Disturbance, Step } from "./step.ts";
 
 /** Configuration that affects plans but is not part of any promise. */
 export interface PlannerSettings {
-  /** Time to power off before a guest is destroyed. @default 60000, which is enough for common operating systems */
-  readonly shutdownTimeoutMs: number;
+  /** Time to power off before a guest is destroyed. @default 60 s, and longer while the guest writes */
+  readonly shutdownTimeoutMs?: number | undefined;
   /** The goal of `create` and `running` where the guest may not run. @default "down", which frees the host's memory */
   readonly notOwnedState: "down" | "suspended";
   /** Absolute path for the disks of guests built from resources. @default "/var/lib/libvirt/images", as in libvirt */
@@ -20,7 +20,6 @@ export interface PlannerSettings {
 }
 
 export const defaultPlannerSettings: PlannerSettings = {
-  shutdownTimeoutMs: 60_000,
   notOwnedState: "down",
   volumeDirectory: "/var/lib/libvirt/images",
   datastore: "datastore1",

@@ -10,7 +10,11 @@ import type { GuestIntent } from "./guest-intent.ts";
 import type { StartState } from "./start-state.ts";
 import type { DomainStep } from "./step.ts";
 
-export function powerSteps(intent: GuestIntent, start: StartState, shutdownTimeoutMs: number): DomainStep[] {
+export function powerSteps(
+  intent: GuestIntent,
+  start: StartState,
+  shutdownTimeoutMs: number | undefined,
+): DomainStep[] {
   const transitions = new PowerTransitions(intent, start, shutdownTimeoutMs);
   switch (intent.goal) {
     case "running":
@@ -32,9 +36,9 @@ export function startsGuest(steps: readonly { readonly kind: string }[]): boolea
 class PowerTransitions {
   readonly #intent: GuestIntent;
   readonly #start: StartState;
-  readonly #timeoutMs: number;
+  readonly #timeoutMs: number | undefined;
 
-  constructor(intent: GuestIntent, start: StartState, timeoutMs: number) {
+  constructor(intent: GuestIntent, start: StartState, timeoutMs: number | undefined) {
     this.#intent = intent;
     this.#start = start;
     this.#timeoutMs = timeoutMs;
@@ -157,7 +161,9 @@ class PowerTransitions {
   }
 
   #shutdown(reason: string): DomainStep {
-    return this.#step({ kind: "shutdown-domain", timeoutMs: this.#timeoutMs }, reason);
+    const timeoutMs = this.#timeoutMs;
+    const time = timeoutMs === undefined ? ({ timeoutMs: 60_000, awaitsWrites: true } as const) : { timeoutMs };
+    return this.#step({ kind: "shutdown-domain", ...time }, reason);
   }
 
   #destroy(reason: string): DomainStep {
@@ -176,5 +182,5 @@ class PowerTransitions {
 
 type StepBody =
   | { readonly kind: "start-domain"; readonly paused: boolean; readonly discardSave: boolean }
-  | { readonly kind: "shutdown-domain"; readonly timeoutMs: number }
+  | { readonly kind: "shutdown-domain"; readonly timeoutMs: number; readonly awaitsWrites?: true }
   | { readonly kind: "resume-domain" | "wake-domain" | "suspend-domain" | "destroy-domain" };

@@ -50,7 +50,13 @@ export type DomainStep = StepBase & {
      * Asks the guest to power off, and destroys it after `timeoutMs`. With `askOnly` the step fails with `ABORTED`
      * instead, and leaves that decision to the ownership protocol.
      */
-    | { readonly kind: "shutdown-domain"; readonly timeoutMs: number; readonly askOnly?: true }
+    | {
+        readonly kind: "shutdown-domain";
+        readonly timeoutMs: number;
+        readonly askOnly?: true;
+        /** The timeout is extended while the guest writes, if the hypervisor counts writes. */
+        readonly awaitsWrites?: true;
+      }
     | { readonly kind: "destroy-domain" }
     /** Also removes the managed save image and snapshot metadata, but never disks, UEFI variables or TPM state. */
     | { readonly kind: "undefine-domain" }

@@ -1,4 +1,5 @@
 /** The parts of a state record that releases up to 0.2.0+e1c7737 do not know. They are stored and sent. */
+import type { DiskSwitch } from "@berth/claims";
 import type { DiskFingerprint, FileStamp } from "./disks.ts";
 
 export interface RecordedBase extends DiskFingerprint {
@@ -72,6 +73,8 @@ export interface RecordExtension {
   readonly detached?: readonly string[];
   /** The last disks that the guest has had and left, other than merged overlays. Release 0.5.0 only keeps the list. */
   readonly formerDisks?: readonly string[];
+  /** The block jobs that can switch a shared disk to another image, other than those of Berth's own jobs. */
+  readonly switching?: readonly DiskSwitch[];
   /** A block job is writing to one of the backing images. */
   readonly isCommitting?: true;
   /**

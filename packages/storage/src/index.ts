@@ -78,6 +78,7 @@ export * as snapshotFiles from "./snapshot-files.ts";
 export { layoutParts, statedImage } from "./stated-image.ts";
 export type { StorageUser } from "./storage-user.ts";
 export { serversOfStore } from "./stores.ts";
+export { readSwitchBarriers, removeSwitchBarrier } from "./switch-barriers.ts";
 export {
   connectionsOf,
   destroyConnections,

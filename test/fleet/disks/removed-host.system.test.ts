@@ -4,8 +4,7 @@ import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { berth } from "../../support/fleet/moving-fleet.ts";
 import { diskSite, soon } from "./site.ts";
 
-const config = ["guest_defaults: { on_isolated: run_if_pinned }"];
-const { fleet, on, sh, run } = diskSite(4, [], "mkdir shared", {}, { profile: "lan", config });
+const { fleet, on, sh, run } = diskSite(4, [], "mkdir shared", {}, { profile: "lan" });
 const create = (guest: string, host: string) =>
   `new ${guest} --pxe --bridge br0 --memory 64M --cpus 1 --disk 4M --host ${host} --pool shared --push`;
 

@@ -13,7 +13,7 @@ const patiently = { timeout: 60_000, interval: 250 };
 it("guests that no other host could run outlive a partition and a fence, unless that breaks their writes", async () => {
   await using fleet = await Fleet.start({
     profile: "lan",
-    config: ["guest_defaults: { on_isolated: run_if_pinned }", "disk_fence: /bin/true"],
+    config: ["disk_fence: /bin/true"],
     guests: [
       { name: "movable", host: "web", disk: "locked" },
       { name: "broken", host: "h1", disk: "locked" },
@@ -72,8 +72,7 @@ it("guests that no other host could run outlive a partition and a fence, unless 
 
 it("a pinned guest of a silent host is neither promised a failover nor planned elsewhere until confirm-dead", async () => {
   const guests = [{ name: "db", host: "h1", disk: "unlocked" as const }];
-  const config = ["guest_defaults: { on_isolated: run_if_pinned }"];
-  await using fleet = await Fleet.start({ profile: "lan", config, guests });
+  await using fleet = await Fleet.start({ profile: "lan", guests });
   const h2 = fleet.host("h2");
   const output = async (line: string) => {
     const { stdout, stderr } = await berth(h2, line);

@@ -66,11 +66,7 @@ export class Site {
         host: isPinned ? "h2" : "web",
         edit: () => guestXml(subject),
       })),
-      config: [
-        `volume_dir: ${nasPath}`,
-        "sign_for_members: true",
-        ...(isPinned ? ["guest_defaults: { on_isolated: run_if_pinned }"] : []),
-      ],
+      config: [`volume_dir: ${nasPath}`, "sign_for_members: true"],
       nas: {},
       berth: false,
       prepare([first]) {

@@ -6,7 +6,7 @@ export const hostNames = ["h1", "h2", "h3"];
 export const poolNames = ["fast", "slow"];
 
 export interface Layout {
-  /** `production` follows the checklist, with watchdog devices and pins. */
+  /** `production` follows the checklist, with watchdog devices. */
   readonly settings: "defaults" | "production";
   readonly third: "hypervisor" | "witness";
   /** Where the pools are. DRBD implies the default settings, a witness as the third host, and no share. */

@@ -98,9 +98,7 @@ export class Oracle {
     delete guest.takenOverBy;
     guest.mayMove = model.drained.has(process.host);
     guest.mayRestart = model.mayEnd(guest) || (guest.mayMove && guest.mayRestart === true);
-    if (!model.isOutOfReach(guest))
-      guest.isPinned =
-        model.layout.settings === "production" && guest.terms.hostClass === process.host && !guest.isUnpromised;
+    if (!model.isOutOfReach(guest)) guest.isPinned = guest.terms.hostClass === process.host && !guest.isUnpromised;
     return true;
   }
 

@@ -49,8 +49,6 @@ export class Site {
       await until(`${name} has a lease`, () => this.status(name).then(isReady, () => false), this.timeoutMs, 500);
     await this.shareKey("h1");
     for (const pool of poolNames) await this.must("h1", `pool add ${pool} ${this.equipment.poolSource(pool)}`);
-    if (this.#model.layout.settings === "production")
-      await this.must("h1", "config set --fleet guest_defaults.on_isolated run_if_pinned");
   }
 
   /** Copies the fleet key to the other hypervisors, so that commands work while any one of them is away. */

@@ -16,7 +16,8 @@ export const defaultTargets = [
 export const ruleTargets = [
   "packages/records/src/replicas/volume-upkeep.ts",
   "packages/records/src/jobs/storage/{replica-repair,volume-removal}.ts",
-  "packages/records/src/start/{copy-check,outdated-copy,outlived-disks}.ts",
+  "packages/records/src/start/{copy-check,outdated-copy,outlived-disks,switch-check}.ts",
+  "packages/claims/src/dead-man/switch-barriers.ts",
   "packages/records/src/backups/{retention,restore-rules}.ts",
 ];
 

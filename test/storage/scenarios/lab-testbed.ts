@@ -5,7 +5,7 @@ import type { Installation } from "../lab/hypervisor.ts";
 import { Lab } from "../lab/lab.ts";
 import { LabFleet, witness } from "../lab/lab-fleet.ts";
 import type { Machine, MachineOptions } from "../lab/machine.ts";
-import { configOf, type Testbed, type TestbedOptions } from "./testbed.ts";
+import { commonConfig, type Testbed, type TestbedOptions } from "./testbed.ts";
 import { guestDirectory, type Host, WritingGuest } from "./writing-guest.ts";
 
 export interface LabStorage {
@@ -49,7 +49,7 @@ export async function startLabTestbed(
   const machines = { h1, h2 };
   await Promise.all([fleet.startLibvirt(h1), fleet.startLibvirt(h2)]);
   const storage = await setUp(lab, [h1, h2], fleet.berth);
-  const config = [...configOf(options), ...(storage.config ?? [])];
+  const config = [...commonConfig, ...(storage.config ?? [])];
   const policy = guest.policy(storage.disk, options.hasPins ? () => undefined : undefined);
   const startBerth = async (host: Host) => {
     await machines[host].run(`ln -s ${guest.directoryOf(host)} ${guestDirectory}`);

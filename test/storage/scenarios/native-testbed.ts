@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Fleet } from "../../support/fleet/fleet.ts";
 import { type FleetHost, launcher } from "../../support/fleet/fleet-host.ts";
 import { tinyGuestType } from "../../support/tiny-guest.ts";
-import { configOf, type Testbed, type TestbedOptions } from "./testbed.ts";
+import { commonConfig, type Testbed, type TestbedOptions } from "./testbed.ts";
 import { guestDirectory, type Host, hostNames, type PinnedDisks, WritingGuest } from "./writing-guest.ts";
 
 export interface NativeStorage {
@@ -21,7 +21,7 @@ export async function startNativeTestbed(
   options: TestbedOptions = {},
 ): Promise<Testbed> {
   await using stack = new AsyncDisposableStack();
-  const fleet = stack.use(await Fleet.start({ profile: "lan", guests: [], config: configOf(options), berth: false }));
+  const fleet = stack.use(await Fleet.start({ profile: "lan", guests: [], config: commonConfig, berth: false }));
   const guest = stack.use(new WritingGuest(join(fleet.folder, "guest"), tinyGuestType()));
   const storage = await setUp(fleet, stack);
   const linkGuest = (host: Host) =>

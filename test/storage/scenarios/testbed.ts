@@ -40,7 +40,7 @@ export interface Storage {
 }
 
 export interface TestbedOptions {
-  /** Sets `run_if_pinned`, as the production checklist does, and gives each host a pinned guest. @default false */
+  /** Gives each host a pinned guest. @default false */
   readonly hasPins?: boolean;
 }
 
@@ -48,7 +48,3 @@ export interface TestbedOptions {
 export const storageFailoverAfter = 5;
 
 export const commonConfig: readonly string[] = [`storage_failover_after: ${storageFailoverAfter}`];
-
-export function configOf({ hasPins }: TestbedOptions): readonly string[] {
-  return hasPins ? [...commonConfig, "guest_defaults: { on_isolated: run_if_pinned }"] : commonConfig;
-}

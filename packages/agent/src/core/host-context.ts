@@ -32,6 +32,8 @@ export interface HostEvents {
   "frozen-guests-changed": [readonly GuestId[]];
   /** A guest has a new state record here, or an operator has accepted other data for it. */
   "record-changed": [GuestId];
+  /** This host has stored a new version of a job of the guest. */
+  "job-changed": [GuestId];
   "local-states-changed": [guests: readonly GuestId[]];
   /** The hypervisors were polled for the first time, or became reachable or unreachable. */
   "hypervisors-changed": [];

@@ -1,6 +1,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { usualShutdownMs } from "@berth/claims";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import type { Services } from "./services.ts";
 
@@ -36,6 +37,9 @@ export async function prepareRestart(services: Services): Promise<void> {
 }
 
 function graceMs({ agent, config }: Services, powersOff: boolean): number {
-  if (powersOff) return agent.shutdownGraceSeconds && agent.shutdownGraceSeconds * 1_000 + config.shutdownTimeoutMs;
+  if (powersOff)
+    return (
+      agent.shutdownGraceSeconds && agent.shutdownGraceSeconds * 1_000 + (config.shutdownTimeoutMs ?? usualShutdownMs)
+    );
   return existsSync(finalStopPath(agent.runDir)) ? 0 : agent.restartGraceSeconds * 1_000;
 }

@@ -80,6 +80,7 @@ import { RecordExchange } from "../storage/records/record-exchange.ts";
 import { hostStartCheck } from "../storage/records/start-check.ts";
 import { StateRecordStore } from "../storage/records/state-record-store.ts";
 import { StateRecorder } from "../storage/records/state-recorder.ts";
+import { SwitchWatches } from "../storage/records/switch-watches.ts";
 import { ReplicaController } from "../storage/replica-controller.ts";
 import { ReplicaReader } from "../storage/replica-reader.ts";
 import { ReplicaRejoin } from "../storage/replica-rejoin.ts";
@@ -167,6 +168,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     hostBackups,
     services.readinessService,
     services.localStates,
+    services.switchWatches,
     services.imageDigests,
     services.stores,
     services.fencing,
@@ -252,7 +254,8 @@ function withGuests(base: ReturnType<typeof withFleet>) {
   const pools = new PoolService({ ...base, hypervisors, records, storageHost });
   const rebuild = new RebuildService({ ...base, hypervisors, records, recordExchange, pools });
   const storage = { storageHost, fencing, scsiFence, diskAccess, imageDigests, metadata, pools, rebuild };
-  const stateful = { ...base, ownStarts, hypervisors, records, recordExchange, ...storage };
+  const switchWatches = new SwitchWatches({ ...base, records });
+  const stateful = { ...base, ownStarts, hypervisors, records, recordExchange, switchWatches, ...storage };
   const localStates = new LocalStateService(stateful);
   const startCheck = hostStartCheck({
     ...stateful,
@@ -395,6 +398,8 @@ function subscribeRecords(services: ReturnType<typeof withStatus>): void {
     machines.onDefinitionChanged(guest);
   });
   events.on("record-changed", (guest) => machines.onRecordChanged(guest));
+  for (const event of ["record-changed", "job-changed"] as const)
+    events.on(event, (guest) => services.switchWatches.update(guest));
   events.on("promised-guests-changed", () => machines.onPromisedGuestsChanged());
   events.on("policy-changed", (changed) => machines.onPolicyChanged(changed));
   events.on("hypervisors-changed", () => machines.onHypervisorsChanged());

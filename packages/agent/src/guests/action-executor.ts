@@ -8,6 +8,8 @@ import {
   type LockedDisk,
   type StartAwaits,
   type StateVersion,
+  usualShutdownMs,
+  writesPollMs,
 } from "@berth/claims";
 import type { Hypervisor } from "@berth/drivers/hypervisor";
 import type { Step } from "@berth/planner";
@@ -27,6 +29,7 @@ export interface ActionResult {
   readonly isRepeat?: boolean;
   readonly awaits?: StartAwaits;
   readonly lockedDisk?: LockedDisk;
+  readonly writtenBytes?: number;
   /** `ticket` and `boots` are set for migrations only, and are passed on in the `act-done` event. */
   readonly ticket?: string;
   readonly boots?: true;
@@ -44,7 +47,7 @@ export interface ActionDependencies {
   readonly ownStart: (guest: GuestId, start: () => Promise<void>) => Promise<void>;
   readonly refusesExecution: (guest: GuestId) => string | undefined;
   readonly stateOf: (guest: GuestId) => string | undefined;
-  readonly shutdownTimeoutMs: number;
+  readonly shutdownTimeoutMs: number | undefined;
   /** Resolves with a description of how the host was fenced off from the guest's disks. */
   readonly fenceDisk: (target: { readonly host: HostId; readonly inc: number }, guest: GuestId) => Promise<string>;
   readonly laneSlots?: Readonly<Record<LaneName, number>>;
@@ -61,9 +64,6 @@ const unpacedActionsMax = 4;
 
 /** Share of the remaining lease that a resume may wait for the event loop. Some lease remains after twenty waits. */
 const resumeShare = 1 / 8;
-
-/** Longest wait for a guest to shut down before the protocol repeats the request. @default 10 s, as in the protocol */
-const shutdownWaitMaxMs = 10_000;
 
 const liveTag = { tag: "live" } as const;
 
@@ -99,12 +99,14 @@ export class ActionExecutor {
       const outcome = error instanceof ShutdownPending ? "done" : error instanceof TooLate ? "too-late" : "failed";
       const awaits = action.kind === "start-paused" ? awaitedBy(error) : undefined;
       const lockedDisk = awaits === "disk" ? lockedDiskOf(error) : undefined;
+      const writtenBytes = error instanceof ShutdownPending ? error.writtenBytes : undefined;
       return {
         outcome,
         reason: reasonOf(error),
         ...repeat,
         ...(awaits && { awaits }),
         ...(lockedDisk && { lockedDisk }),
+        ...(writtenBytes !== undefined && { writtenBytes }),
       };
     } finally {
       this.#inProgress.delete(action);
@@ -226,7 +228,8 @@ export class ActionExecutor {
    */
   async #shutDown(action: Action): Promise<void> {
     const hypervisor = await this.#deps.hypervisorOf(action.guest, "calm");
-    const timeoutMs = Math.min(shutdownWaitMaxMs, this.#deps.shutdownTimeoutMs / 6);
+    const { shutdownTimeoutMs } = this.#deps;
+    const timeoutMs = Math.min(writesPollMs, (shutdownTimeoutMs ?? usualShutdownMs) / 6);
     const step: Step = {
       kind: "shutdown-domain",
       domain: action.guest,
@@ -238,8 +241,9 @@ export class ActionExecutor {
     try {
       await hypervisor.perform(step);
     } catch (error) {
-      if (error instanceof AgentError && error.code === "ABORTED") throw new ShutdownPending("ABORTED", error.message);
-      throw error;
+      if (!(error instanceof AgentError && error.code === "ABORTED")) throw error;
+      const writtenBytes = shutdownTimeoutMs === undefined ? await hypervisor.writtenBytes?.(action.guest) : undefined;
+      throw new ShutdownPending(error.message, writtenBytes);
     }
   }
 
@@ -286,7 +290,14 @@ function lockedDiskOf(error: unknown): LockedDisk | undefined {
 /** The guest's memory was saved manually, so only an operator can restore it. */
 class SavedManually extends AgentError {}
 
-class ShutdownPending extends AgentError {}
+class ShutdownPending extends AgentError {
+  readonly writtenBytes: number | undefined;
+
+  constructor(message: string, writtenBytes: number | undefined) {
+    super("ABORTED", message);
+    this.writtenBytes = writtenBytes;
+  }
+}
 
 /** The start or resume was never issued. Unlike a failed one, it cannot take effect later. */
 class TooLate extends AgentError {}

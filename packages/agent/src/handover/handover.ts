@@ -4,7 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { versionHost } from "@berth/claims";
-import { cloudSeedOf, guestDisks, parseXml, type XmlElement } from "@berth/domain-xml";
+import { cloudSeedOf, guestDisks, keptSeedDirectory, parseXml, type XmlElement } from "@berth/domain-xml";
 import { driverOf, poolVolumes } from "@berth/drivers/driver-table";
 import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import { refreshPools } from "@berth/drivers/libvirt/pool-refresh";
@@ -41,7 +41,6 @@ import { diskHandover } from "./disk-commands.ts";
 import { defineFromPolicy, type FirstDefinition } from "./first-definitions.ts";
 import {
   hookDrivers,
-  keptSeedDirectory,
   type LocalType,
   type StartCommands,
   setStartHook,
@@ -199,7 +198,9 @@ class Handover {
     const { config, role } = this.#request;
     const seeded = all.filter(({ root }) => cloudSeedOf(root) !== undefined);
     for (const { domain, root } of seeded)
-      await writeSeed(root, keptSeedDirectory).catch((error: unknown) => this.#warn(domain, reasonOf(error)));
+      await writeSeed(this.#connections.uriOf(type), root, keptSeedDirectory).catch((error: unknown) =>
+        this.#warn(domain, reasonOf(error)),
+      );
     const commands: StartCommands[] = [];
     if (ours.length > 0) {
       await refreshPools(

@@ -5,12 +5,9 @@
 import { existsSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { seedDirectory } from "@berth/domain-xml";
+import { keptSeedDirectory, seedDirectory } from "@berth/domain-xml";
 import { shellWord } from "@berth/model";
 import { writeFileAtomicallyAsync } from "@berth/runtime/state/atomic-file";
-
-/** Outlives a reboot and a purge of Berth. */
-export const keptSeedDirectory = "/var/lib/libvirt/cloud-init-seeds";
 
 /** libvirt's names for the drivers whose guests Berth starts. */
 export const hookDrivers = { kvm: "qemu", xen: "libxl", zone: "lxc" } as const;

@@ -179,6 +179,8 @@ export type HostEvent =
       readonly ticket?: string;
       /** For a failed migration: retrying cannot help, so the guest can move only by restarting. */
       readonly boots?: true;
+      /** For a shutdown that is not over: the bytes that the guest has written to its disks since its start. */
+      readonly writtenBytes?: number;
     }
   /**
    * This host has written a new state record for an owned guest. `blocksResume`: the guest was just started paused on

@@ -188,7 +188,7 @@ export interface PromisedGuest {
   readonly diskFence?: "command" | "confirmed";
   /** The start may have to take disks from former owners, so the claim names them even without `diskFence`. */
   readonly acquiresDisks?: true;
-  /** How long the guest may take to shut down before it is destroyed. @default 60 s, enough for a database to flush */
+  /** How long the guest may take to shut down before it is destroyed. @default see `shutdown-time.ts` */
   readonly shutdownMs?: number;
 }
 

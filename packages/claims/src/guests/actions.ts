@@ -3,11 +3,13 @@
  * observations and not results. Only a forced suspend or destroy may overtake a hung action.
  */
 import type { HostEvent } from "../base/events.ts";
+import { usualShutdownMs } from "../base/shutdown-time.ts";
 import { after, holderRemainingMs, type Now } from "../base/time.ts";
 import type { HostId } from "../base/types.ts";
 import type { ControllerContext } from "./context.ts";
 import { isFrozen } from "./running/frozen.ts";
 import { abandonAction, endAction, forceRetryMs, timeForced, trackAction, trackForced } from "./state/action.ts";
+import { noteWrites } from "./state/departure.ts";
 import { expectSuspend, noteSuspended } from "./state/runs.ts";
 import { noteStartResult } from "./state/start.ts";
 import { effectivePromise, type GuestState } from "./state.ts";
@@ -16,7 +18,6 @@ import { effectivePromise, type GuestState } from "./state.ts";
 const actionTimeoutMs = 60_000;
 /** The agent reports a start as failed after this time, although the hypervisor may still complete it. */
 const startTimeoutMs = 55_000;
-const shutdownDefaultMs = 60_000;
 /** Latest start of a resume after its decision when no lease bounds it (gossip mode with `on_isolated: run`). */
 const resumeBeginMs = 5_000;
 /** Delay after a failed action; it doubles with each further failure. */
@@ -24,7 +25,7 @@ const failedPauseMs = 500;
 const failedPauseMaxMs = 4_000;
 
 export function shutdownMsOf(g: GuestState): number {
-  return effectivePromise(g)?.shutdownMs ?? shutdownDefaultMs;
+  return effectivePromise(g)?.shutdownMs ?? usualShutdownMs;
 }
 
 /** A migration has no timeout, because it may copy disks. */
@@ -136,6 +137,7 @@ export function onActionDone(
     const isLate = g.action?.id !== done.act.id || now.bootMs - g.actionSinceMs >= startTimeoutMs;
     noteStartEnded(g, isLate && done.outcome !== "done", now);
   }
+  if (done.writtenBytes !== undefined) noteWrites(g, done.writtenBytes, now);
   if (!endAction(g, done, hypervisorUp, now)) return;
   if (kind === "start-paused" || (kind === "fence-disk" && done.outcome !== "done")) noteStartResult(g, done);
 }

@@ -9,6 +9,7 @@ import { encodeRegister, type RegisterValue } from "../formats/registers.ts";
 import { shutdownMsOf } from "../guests/actions.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { lossText } from "../guests/leaving/lost-store.ts";
+import { destroyMsOf } from "../guests/leaving/stopping.ts";
 import { isSwitchedOff } from "../guests/orders/held-guests.ts";
 import { awaitsConfirmation, formerOwners } from "../guests/running/disk-fence.ts";
 import { needsNoLease, pinAwaits, pinOpponents } from "../guests/running/pinning.ts";
@@ -101,18 +102,21 @@ export function hostView(agentRun: AgentRun, now: Now, scope?: "owned"): HostVie
       ...(problem !== undefined && { trouble: problem }),
       ...(mayRunOn && { mayRunOn }),
     };
-    const left = secondsToDestroy(g, now);
-    return left === undefined
-      ? view
-      : { ...view, reason: `${view.reason}; it has ${left} s left to shut down by itself` };
+    const time = shutdownTime(agentRun.guests.context, g, now);
+    return time === undefined ? view : { ...view, reason: `${view.reason}; ${time}` };
   });
   return { ...hostSummary(agentRun, now), guests };
 }
 
-/** Seconds until a guest that was asked to shut down is destroyed; undefined for any other guest. */
-function secondsToDestroy(g: GuestState, now: Now): number | undefined {
-  if (g.phase !== "stopping" || g.stoppingSinceMs === undefined || !isActive(g)) return undefined;
-  return Math.ceil(Math.max(0, g.stoppingSinceMs + shutdownMsOf(g) - now.bootMs) / 1_000);
+/** Says how long a guest that was asked to shut down may still take; undefined for any other guest. */
+function shutdownTime(context: ControllerContext, g: GuestState, now: Now): string | undefined {
+  const sinceMs = g.stoppingSinceMs;
+  if (g.phase !== "stopping" || sinceMs === undefined || !isActive(g)) return undefined;
+  const seconds = Math.ceil(Math.max(0, destroyMsOf(context, g, sinceMs) - now.bootMs) / 1_000);
+  const isExtended = seconds > 0 && now.bootMs > sinceMs + shutdownMsOf(g);
+  return isExtended
+    ? "it is not powered off while it still writes to its disks, for at most 30 min"
+    : `it has ${seconds} s left to shut down by itself`;
 }
 
 export function hostSummary(agentRun: AgentRun, now: Now): HostSummary {

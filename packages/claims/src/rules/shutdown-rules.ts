@@ -16,6 +16,8 @@ export const shutdownRules = Object.freeze({
   repeatsLeaseReturn: (isEarlierBoot: boolean): boolean => isEarlierBoot,
   /** A guest stops after the guests that start after it. */
   awaitsDependents: (running: number): boolean => running > 0,
+  /** Without a configured timeout, a guest that shuts down is not powered off while it still writes. */
+  awaitsWrites: (isDefaultTimeout: boolean): boolean => isDefaultTimeout,
   /** A paused guest cannot react to its power button, so it is resumed first. */
   resumesFirst: (hasExecuted: boolean): boolean => hasExecuted,
   /** A host that boots ends a shutdown from before its boot: the power is back. */

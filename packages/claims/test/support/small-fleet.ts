@@ -298,7 +298,9 @@ export class SmallFleet {
       else if (action.kind === "suspend") this.#change(m, action.guest, "paused");
       else if (!keepsState) this.#change(m, action.guest, "off");
       if (m.agent !== agent) return;
-      this.deliver(m.name, { kind: "act-done", act: action, outcome: "done" });
+      const writtenBytes = action.kind === "shutdown" ? m.writtenBytes?.() : undefined;
+      const counted = writtenBytes !== undefined && { writtenBytes };
+      this.deliver(m.name, { kind: "act-done", act: action, outcome: "done", ...counted });
       this.observe(m.name);
     });
   }

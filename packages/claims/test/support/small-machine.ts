@@ -59,6 +59,8 @@ export interface Machine {
   failing: Set<Action["kind"]>;
   /** Whether guests keep running after a shutdown request. */
   ignoresShutdown: boolean;
+  /** The write counter of a guest that ignores a shutdown. */
+  writtenBytes?: () => number | undefined;
   /** While set, starts fail and report that they wait for this. */
   awaits: StartAwaits | undefined;
   /** When the dead-man last found the deadline passed. */

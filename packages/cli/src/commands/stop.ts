@@ -18,7 +18,7 @@ interface Options extends PowerOptions, ConfirmOptions {
 
 export function define(command: Command, session: Session): void {
   command.option("--for <period>", "start it again after this time");
-  addPowerOptions(addConfirmOption(command))
+  addPowerOptions(addConfirmOption(command), "35m")
     .addHelpText("after", help)
     .action((text: string, options: Options) => stop(parseGuest(text), options, session));
 }
@@ -69,5 +69,6 @@ function isOff({ state, host, owner }: GuestItem): boolean {
 }
 
 const help = `
-It overrides policy until \`berth start\`, also through host failures. The guest is destroyed after shutdown_timeout.
+It overrides policy until \`berth start\`, also through host failures. A guest that has not shut down after 60 s is
+powered off once it has stopped writing, and after 30 min at the latest. shutdown_timeout sets a fixed time instead.
 `;

@@ -10,6 +10,9 @@ import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions } from "../output/outcomes.ts";
 import { type Progress, type Wait, waitUntil } from "../waiting/wait.ts";
 
+/** A wait that is longer than a usual shutdown says why. */
+const explainsAfterMs = 65_000;
+
 export interface PowerOptions extends AgentOptions, OutcomeOptions {
   readonly wait: boolean;
   readonly dryRun?: true;
@@ -17,11 +20,11 @@ export interface PowerOptions extends AgentOptions, OutcomeOptions {
   readonly operator?: string;
 }
 
-export function addPowerOptions(command: Command): Command {
+export function addPowerOptions(command: Command, timeout = "5m"): Command {
   command
     .argument("<guest>", "guest/NAME or NAME")
     .option("--no-wait", "return once the command is accepted")
-    .option("--timeout <period>", "how long to wait", "5m");
+    .option("--timeout <period>", "how long to wait", timeout);
   return addAgentOptions(addOutcomeOption(addOperatorOption(addDryRunOption(command))));
 }
 
@@ -41,14 +44,23 @@ export async function awaitGuest(
   session: Session,
 ): Promise<readonly GuestItem[]> {
   let copies: readonly GuestItem[] = [];
+  let why: string | undefined;
+  const explainsAtMs = performance.now() + explainsAfterMs;
   const poll = async (): Promise<Progress> => {
     copies = await copiesOf(guest, client);
     if (isDone(copies)) return { done: true };
     const states = copies.map(({ state, host }) => (host === null ? state : `${state} on ${host}`));
-    return { done: false, left: `${guest} is ${states.join(", ") || "nowhere"}` };
+    // A reason may count seconds, so it is read once.
+    if (performance.now() > explainsAtMs) why ??= copies.map(reasonOf).find(Boolean);
+    return { done: false, left: `${guest} is ${states.join(", ") || "nowhere"}${why ? `: ${why}` : ""}` };
   };
   await waitUntil({ ...wait, poll, listedBy: client }, session);
   return copies;
+}
+
+function reasonOf({ name, host, here }: GuestItem): string | undefined {
+  if (host === null) return undefined;
+  return here?.owned ? here.reason : `\`berth explain guest/${name}\` on ${host} says why`;
 }
 
 export function isUp({ state, promised }: GuestItem): boolean {

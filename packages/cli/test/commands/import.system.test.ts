@@ -45,7 +45,7 @@ it("generates policy that converges without changing or disturbing the guests", 
   const notes = written.stderr.trim().split("\n");
   expect(notes).toEqual([
     "The policy contains passwords of web 1, web.1: make it readable by root only.",
-    expect.stringContaining("on_isolated=run_if_pinned keeps them running"),
+    expect.stringContaining("They do not fail over"),
     "Skipped because they are off: spare. Berth will not manage them.",
   ]);
   const file = join(directory, "guests.cf");

@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { flushCompileCache } from "node:module";
 import { setPriority } from "node:os";
 import type { Writable } from "node:stream";
-import { createDeadMan, type LogEvent } from "@berth/claims";
+import { createDeadMan, holderRemainingMs, type LogEvent } from "@berth/claims";
 import { openFenceDriver } from "@berth/drivers/driver-table";
 import { openHostClock, readBootId } from "@berth/runtime/clock/host-clock";
 import { journalPrefix } from "@berth/runtime/process/journal-priority";
@@ -13,6 +13,8 @@ import type { DeadManHeartbeat } from "../dead-man-link.ts";
 import { deadManPaths, readExtendedFeed } from "../file-link.ts";
 import { killJobTools } from "../job-tools.ts";
 import { ownedGuestsPath, readOwnedGuests } from "../owned-guests.ts";
+import { changeBarrier } from "../switches/barrier-files.ts";
+import { SwitchWatcher } from "../switches/switch-watcher.ts";
 import { readTmpfsFile, replaceTmpfsFile } from "../tmpfs-file.ts";
 import { WatchdogDevice } from "../watchdog/watchdog-device.ts";
 import { WatchdogGroup } from "../watchdog/watchdog-group.ts";
@@ -91,6 +93,17 @@ export async function runDeadMan(settings: DeadManSettings, problems: readonly s
     });
   }
   runner.start();
+  const hasLease = () => {
+    const feed = readExtendedFeed(paths);
+    return feed !== undefined && holderRemainingMs(feed.deadline, clock.now()) > 0;
+  };
+  new SwitchWatcher({
+    runDir: settings.runDir,
+    statusDirectory: settings.pidDirectory,
+    hasLease,
+    changeBarrier,
+    log,
+  }).start();
   superviseStandby(settings, (why) =>
     log({ level: "alarm", code: "STANDBY_FAILED", text: `the standby failed: ${why}` }),
   );

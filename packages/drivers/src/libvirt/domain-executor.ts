@@ -1,3 +1,4 @@
+import { powerOffMs, type SeenWrites, withReading, writesPollMs } from "@berth/claims";
 import type { XmlElement } from "@berth/domain-xml";
 import type { DomainStep } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -11,7 +12,7 @@ import {
 } from "@berth/storage";
 import type { Connection, Domain, DomainState } from "node-libvirt";
 import { refuseBackupDisks } from "./backup-disks.ts";
-import type { DomainStops } from "./domain-stops.ts";
+import type { DomainStops, ExpectedStop, StopOutcome } from "./domain-stops.ts";
 import { guestProcess } from "./guest-process.ts";
 import { isDaemonError, isLibvirtCode, isUnknownFlag } from "./libvirt-failure.ts";
 import { changeLive, isLiveStep } from "./live-changes.ts";
@@ -19,6 +20,7 @@ import { rootOf, writtenFiles } from "./migration/running-disks.ts";
 import { defineDomain } from "./older-libvirt.ts";
 import { refreshPoolsOf } from "./pool-refresh.ts";
 import { writeSeed } from "./seed-image.ts";
+import { writtenBytes } from "./written-bytes.ts";
 
 /** Timeout for destroying a guest. A frozen QEMU takes 10 s, and a slow host up to 80 s. */
 const destroyDeadlineMs = 120_000;
@@ -39,8 +41,10 @@ const succeedIfAbsent: ReadonlySet<DomainStep["kind"]> = new Set([
 export class DomainExecutor {
   readonly #connection: Connection;
   readonly #stops: DomainStops;
+  readonly #uri: string;
 
-  constructor(deps: { readonly connection: Connection; readonly stops: DomainStops }) {
+  constructor(deps: { readonly connection: Connection; readonly stops: DomainStops; readonly uri: string }) {
+    this.#uri = deps.uri;
     this.#connection = deps.connection;
     this.#stops = deps.stops;
   }
@@ -110,7 +114,7 @@ export class DomainExecutor {
     const definition = rootOf(await domains.xml(domain, { inactive: true }));
     await refreshPoolsOf(this.#connection, definition);
     await Promise.all([this.#refuseUnfinishedCopy(definition), refuseBackupDisks(this.#connection, definition)]);
-    await writeSeed(definition);
+    await writeSeed(this.#uri, definition);
     if (discardSave) await this.#removeManagedSave(domain);
     await this.#transition(domain, ["shutoff", "crashed"], paused ? "paused" : "running", async () => {
       if (!paused) mayBegin();
@@ -175,7 +179,7 @@ export class DomainExecutor {
 
   async #shutdown(
     domain: Domain,
-    { timeoutMs, askOnly }: Extract<DomainStep, { kind: "shutdown-domain" }>,
+    { timeoutMs, askOnly, awaitsWrites }: Extract<DomainStep, { kind: "shutdown-domain" }>,
     signal: AbortSignal | undefined,
   ): Promise<void> {
     const notYet = () => new AgentError("ABORTED", `'${domain.name}' has not shut down yet`);
@@ -187,13 +191,25 @@ export class DomainExecutor {
       if (!isRequested) return await this.#destroy(domain);
       // The stop event may have preceded the listener, and some drivers send none.
       if (!(await this.#isActive(domain))) return;
-      const outcome = await stop.within(timeoutMs, signal);
+      const outcome = await (awaitsWrites ? this.#whileWriting(domain, stop, signal) : stop.within(timeoutMs, signal));
       if (outcome === "aborted") throw new AgentError("ABORTED", `gave up waiting for '${domain.name}' to shut down`);
       if (outcome === "lost") throw new AgentError("HYPERVISOR_LOST", "the connection to libvirt was lost");
       if (outcome === "timeout" && askOnly === true) throw notYet();
       if (outcome === "timeout") await this.#destroy(domain);
     } finally {
       stop.cancel();
+    }
+  }
+
+  async #whileWriting({ name }: Domain, stop: ExpectedStop, signal: AbortSignal | undefined): Promise<StopOutcome> {
+    const askedMs = performance.now();
+    let writes: SeenWrites | undefined;
+    for (;;) {
+      const leftMs = powerOffMs(askedMs, writes) - performance.now();
+      const outcome = await stop.within(Math.max(0, Math.min(leftMs, writesPollMs)), signal);
+      if (outcome !== "timeout" || leftMs <= 0) return outcome;
+      const bytes = await writtenBytes(this.#uri, name);
+      if (bytes !== undefined) writes = withReading(writes, bytes, performance.now());
     }
   }
 

@@ -2,6 +2,7 @@ export type StopOutcome = "stopped" | "timeout" | "aborted" | "lost";
 
 /** A wait for one domain to stop. It is set up before the stop is requested, so that no event is missed. */
 export interface ExpectedStop {
+  /** May be called again after a timeout. */
   within(timeoutMs: number, signal?: AbortSignal): Promise<StopOutcome>;
   cancel(): void;
 }
@@ -14,12 +15,14 @@ export class DomainStops {
     const waiters = this.#waiting.get(uuid) ?? new Set();
     this.#waiting.set(uuid, waiters.add(resolve));
     let timer: NodeJS.Timeout | undefined;
+    const onAbort = () => resolve("aborted");
     return {
       within: (timeoutMs, signal) => {
-        timer = setTimeout(resolve, timeoutMs, "timeout");
+        const timeout = Promise.withResolvers<StopOutcome>();
+        timer = setTimeout(timeout.resolve, timeoutMs, "timeout");
         if (signal?.aborted === true) resolve("aborted");
-        signal?.addEventListener("abort", () => resolve("aborted"), { once: true });
-        return promise;
+        signal?.addEventListener("abort", onAbort, { once: true });
+        return Promise.race([promise, timeout.promise]);
       },
       cancel: () => {
         clearTimeout(timer);

@@ -8,7 +8,8 @@ import { childrenNamed, descend, newElement, writeXml, type XmlElement } from "@
 import { AgentError } from "@berth/runtime/agent-error";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 import { imageFiles } from "@berth/storage";
-import { type Connection, connect, type Domain, LibvirtError } from "node-libvirt";
+import { type Connection, type Domain, LibvirtError } from "node-libvirt";
+import { connect } from "./connect.ts";
 import { rootOf } from "./migration/running-disks.ts";
 
 /** Tells Berth's exports from those of other backup tools. */

@@ -1,6 +1,7 @@
 /** Freezes a guest's file systems. The guest agent does not say who froze them, so Berth marks its own freeze. */
 import { AgentError } from "@berth/runtime/agent-error";
-import { type Connection, connect, type Domain } from "node-libvirt";
+import type { Connection, Domain } from "node-libvirt";
+import { connect } from "./connect.ts";
 import { agentChannel, agentCommand, isAgentRefusal } from "./guest-agent.ts";
 import { LiveMark } from "./live-mark.ts";
 import { rootOf } from "./migration/running-disks.ts";

@@ -14,7 +14,8 @@ import {
   type XmlElement,
 } from "@berth/domain-xml";
 import type { imageFiles } from "@berth/storage";
-import { type Connection, connect, type Domain } from "node-libvirt";
+import type { Connection, Domain } from "node-libvirt";
+import { connect } from "./connect.ts";
 import { setClock } from "./guest-clocks.ts";
 import { GuestExports } from "./guest-exports.ts";
 import { GuestFileSystems } from "./guest-file-systems.ts";

@@ -1,6 +1,7 @@
 import type { DomainStep, Step } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
-import { type Connection, connect } from "node-libvirt";
+import type { Connection } from "node-libvirt";
+import { connect } from "./connect.ts";
 import { DefinitionNormalizer } from "./definition-normalizer.ts";
 import { DomainExecutor } from "./domain-executor.ts";
 import type { DomainStops } from "./domain-stops.ts";
@@ -66,7 +67,7 @@ export class LibvirtChanges {
     if (this.#isClosed) throw new AgentError("HYPERVISOR_LOST", "the connection to libvirt was closed");
     this.#startConnections.add(connection);
     try {
-      await new DomainExecutor({ connection, stops: this.#stops }).perform(step, undefined, mayBegin);
+      await new DomainExecutor({ connection, stops: this.#stops, uri: this.#uri }).perform(step, undefined, mayBegin);
     } finally {
       this.#startConnections.delete(connection);
     }
@@ -78,7 +79,7 @@ export class LibvirtChanges {
     this.#liveConnection = opening;
     try {
       const connection = await opening;
-      await new DomainExecutor({ connection, stops: this.#stops }).perform(step);
+      await new DomainExecutor({ connection, stops: this.#stops, uri: this.#uri }).perform(step);
     } catch (error) {
       if (isDaemonError(error) || error instanceof AgentError) throw error;
       if (this.#liveConnection === opening) this.#liveConnection = undefined;
@@ -97,7 +98,7 @@ export class LibvirtChanges {
     });
     return {
       connection,
-      domains: new DomainExecutor({ connection, stops: this.#stops }),
+      domains: new DomainExecutor({ connection, stops: this.#stops, uri: this.#uri }),
       volumes: new VolumeExecutor({ connection }),
       reader: new DefinitionNormalizer({ connection, uri: this.#uri }),
     };

@@ -3,7 +3,7 @@ import { availableParallelism } from "node:os";
 import { isDoctorDomain, type Observation, type ObservedDomain, type ObservedNetwork } from "@berth/model";
 import type { Step } from "@berth/planner";
 import { diskHost, statPaths } from "@berth/storage";
-import { type Connection, connect, type Domain, type DomainLifecycleEvent, type Network } from "node-libvirt";
+import type { Connection, Domain, DomainLifecycleEvent, Network } from "node-libvirt";
 import type { GuestProbes } from "../guest-probes.ts";
 import type {
   Hypervisor,
@@ -15,9 +15,11 @@ import type {
   XmlResults,
   XmlView,
 } from "../hypervisor.ts";
+import { connect } from "./connect.ts";
 import { DefinitionXmlReader } from "./definition-xml-reader.ts";
 import { readDomainStates, readStatesOf } from "./domain-states.ts";
 import { DomainStops } from "./domain-stops.ts";
+import { hideExposedSecrets } from "./exposed-secrets.ts";
 import { GuestClocks } from "./guest-clocks.ts";
 import { HaltedGuests } from "./halted-guests.ts";
 import { needsEfi } from "./image-firmware.ts";
@@ -29,6 +31,7 @@ import { LibvirtHistories } from "./libvirt-histories.ts";
 import { observeConnection, observeDomain, observeNetworks, observeStates, withSizes } from "./libvirt-observation.ts";
 import { withUntrackedGuests } from "./untracked-guests.ts";
 import { volumeCapacity, volumeExists } from "./volume-executor.ts";
+import { writtenBytes } from "./written-bytes.ts";
 import { XmlCache } from "./xml-cache.ts";
 
 const disksMax = 16;
@@ -275,6 +278,14 @@ class LibvirtHypervisor implements Hypervisor {
 
   failedDisks(name: string): Promise<readonly string[]> {
     return failedDisks(this.uri, name);
+  }
+
+  async hideSecrets(): Promise<ReadonlyMap<string, unknown>> {
+    return this.uri.startsWith("qemu") ? hideExposedSecrets(this.uri) : new Map();
+  }
+
+  writtenBytes(name: string): Promise<number | undefined> {
+    return writtenBytes(this.uri, name);
   }
 
   reboot(name: string, force: boolean): Promise<void> {

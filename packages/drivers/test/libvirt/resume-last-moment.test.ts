@@ -14,6 +14,7 @@ test.each(["resume-domain", "wake-domain"] as const)(
     const executor = new DomainExecutor({
       connection: { domains } as unknown as Connection,
       stops: new DomainStops(),
+      uri: "test:///default",
     });
     let leased = true;
     const mayBegin = () => {

@@ -22,10 +22,10 @@ it("names the package if no tool is installed, and leaves no file", async () => 
   expect(readdirSync(directory)).toEqual([]);
 });
 
-it("falls back to genisoimage, and gives the image a fixed size and a mode that QEMU can read", async () => {
+it("falls back to genisoimage, and gives the image a fixed size and a mode that only its owner can read", async () => {
   writeFileSync(join(directory, "genisoimage"), '#!/bin/sh\numask 077; echo short > "$3"\n', { mode: 0o755 });
   await writeSeedImage(join(directory, "a.iso"), { "user-data": "" });
-  expect(statSync(join(directory, "a.iso"))).toMatchObject({ size: 1024 ** 2, mode: 0o100644 });
+  expect(statSync(join(directory, "a.iso"))).toMatchObject({ size: 1024 ** 2, mode: 0o100600 });
 });
 
 it("reports the missing tool before a guest with a seed is claimed or migrated", async () => {

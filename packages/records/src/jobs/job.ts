@@ -18,6 +18,8 @@ interface StepTraits {
   readonly isDeferrable?: true;
   /** The step stops, starts or deletes the guest, which a hold forbids. */
   readonly changesPower?: true;
+  /** The step may mirror the disks of a running guest, or switch it to other images. */
+  readonly switches?: true;
   /** The step's paths become disks of its guest: files that it has created, or an existing one. */
   readonly gives?: "created" | "existing";
 }
@@ -35,13 +37,13 @@ const traits = {
   "create-disk": { gives: "created", isReversible: true },
   "use-disk": { gives: "existing", isReversible: true, onlyChecks: true },
   "grow-disk": {},
-  clone: { gives: "created", isReversible: true },
-  "create-snapshot": {},
-  "revert-snapshot": { isDestructive: true, runsAnywhere: true },
-  "delete-snapshot": { runsAnywhere: true },
+  clone: { switches: true, gives: "created", isReversible: true },
+  "create-snapshot": { switches: true },
+  "revert-snapshot": { switches: true, isDestructive: true, runsAnywhere: true },
+  "delete-snapshot": { switches: true, runsAnywhere: true },
   "delete-disks": { runsAnywhere: true },
   "delete-volumes": { runsAnywhere: true },
-  "move-disk": { gives: "created" },
+  "move-disk": { switches: true, gives: "created" },
   "repair-replicas": {},
   "verify-replicas": {},
   /** These two change nothing of a guest, so they never count as begun, and wait whenever they have to yield. */

@@ -1,6 +1,6 @@
 /** Records an owned guest's definition, disks and firmware state at each start and after each change. */
 
-import { type GuestId, type RecordedReplicas, versionHost } from "@berth/claims";
+import { type GuestId, liveDisksIn, type RecordedReplicas, switchesOf, versionHost } from "@berth/claims";
 import { reasonOf } from "@berth/model/reason-of";
 import type { HistoryPorts } from "../ports.ts";
 import { type ExtensionChange, extended, type GuestHistory } from "../record-extension.ts";
@@ -25,6 +25,12 @@ export interface RecorderPorts extends HomePorts, GatePorts, HistoryPorts {
   /** Whether policy names the guest without defining it. */
   needsDefinition(guest: GuestId): boolean;
   runningJobs(guest: GuestId): Task<RunningJobs | undefined>;
+  /** The dead-man's watch for unrecorded changes. Absent where no dead-man can see a guest's disks. */
+  readonly switches?: {
+    isInOwnJob(guest: GuestId): boolean;
+    firmwareStamp(guest: GuestId): Task<string | undefined>;
+    onRecorded(guest: GuestId, recording: { isLive: boolean; firmwareStamp: string | undefined }): void;
+  };
 }
 
 /** The inputs of the last recording. While they are unchanged, nothing is parsed or inspected. */
@@ -253,6 +259,8 @@ export class Recorder {
     this.#inputs.set(guest, inputs);
     try {
       if (!inputs.isLive && occasion !== "surrender") this.home.watch(guest);
+      const { switches } = this.#ports;
+      const firmwareStamp = switches && inputs.isLive ? yield* switches.firmwareStamp(guest) : undefined;
       const isSameRun = this.#continuesRecordedRun(guest, inputs.epoch, occasion);
       const images = inputs.isLive && this.#origins.has(guest) ? "new run" : "same run";
       const {
@@ -264,16 +272,24 @@ export class Recorder {
       // The release then requires a record that tells the next owner to ask this host for later changes.
       const isKeptOff = !inputs.isLive && occasion !== "change" && this.home.isKeptOff(guest);
       const stopped = isKeptOff && ({ off: "stopped", ...(yield* this.#finalSizes(described, occasion)) } as const);
-      const content = extended(described, { ...inputs.history, ...hasRun, ...stopped });
+      const switching = occasion !== "surrender" && { switching: this.#switching(described, inputs.active) };
+      const content = extended(described, { ...inputs.history, ...hasRun, ...stopped, ...switching });
       if (isIncomplete) this.#incomplete.add(guest);
       if (inputs.isLive) this.#watch(guest, changing);
       yield* this.#writer.commit(guest, content, inputs.epoch, occasion === "start");
+      if (occasion !== "surrender") switches?.onRecorded(guest, { isLive: inputs.isLive, firmwareStamp });
       if (this.#merged.get(guest) === merged) this.#merged.delete(guest);
       if (inputs.isLive && this.#gate.active.has(guest)) this.#origins.delete(guest);
     } catch (error) {
       this.#inputs.delete(guest);
       throw error;
     }
+  }
+
+  #switching({ guest, disks }: Content, active: string | undefined): ExtensionChange["switching"] {
+    if (active?.includes("<mirror ") !== true || this.#ports.switches?.isInOwnJob(guest) !== false) return undefined;
+    const shared = disks.flatMap(({ target, source: { place }, shared }) => (shared ? { target, place } : []));
+    return switchesOf(shared, liveDisksIn(active));
   }
 
   *#finalSizes(described: Content, occasion: Occasion): Task<ExtensionChange> {

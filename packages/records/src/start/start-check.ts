@@ -1,6 +1,15 @@
 /** Checks a start against the guest's state record, for the agent, manual starts and the readiness check alike. */
 
-import { endsWith, type GuestId, type HostId, isRecordCurrent, type StateVersion, versionHost } from "@berth/claims";
+import {
+  endsWith,
+  type GuestId,
+  type HostId,
+  isRecordCurrent,
+  type StateVersion,
+  type SwitchBarrier,
+  switchBarrierSuffix,
+  versionHost,
+} from "@berth/claims";
 import type { WrittenDisk } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
 import { type FoundDisk, sourceAt } from "../disks.ts";
@@ -25,6 +34,7 @@ import { outdatedCopy } from "./outdated-copy.ts";
 import { outlivedDiskObstacle } from "./outlived-disks.ts";
 import { type ReceivedDisks, withFlatCopies, withReceivedDisks } from "./received-disks.ts";
 import { awaitHome, awaitRecords, type WaitPorts } from "./record-waits.ts";
+import { isInForce, switchObstacle } from "./switch-check.ts";
 
 export interface StartCheckPorts
   extends WaitPorts,
@@ -42,6 +52,13 @@ export interface StartCheckPorts
   statedXml(guest: GuestId): string | undefined;
   isDisposable(guest: GuestId): boolean;
   receivedDisks(guest: GuestId): ReceivedDisks | undefined;
+
+  /** Absent where no dead-man can see a guest's disks. */
+  readonly barriers?: {
+    /** Returns the barriers beside the record's images, by image. One that cannot be read is undefined. */
+    read(record: StateRecord): Task<ReadonlyMap<string, SwitchBarrier | undefined>>;
+    remove(image: string): Task;
+  };
 
   /** An operator has accepted other data, so the guest's readiness may have changed. */
   onAccepted(guest: GuestId): void;
@@ -372,6 +389,25 @@ export class StartCheck {
     if (obstacle === undefined) this.#refused.delete(guest);
     else this.#refused.set(guest, { xml, recorded: record?.xml, stated: ports.statedXml(guest), untilMs });
     return { obstacle: obstacle?.why };
+  }
+
+  /**
+   * Checks that the last owner has not left the recorded disks or firmware state. This must precede the restoring of
+   * the record, after which this host would write a newer one.
+   */
+  *checkSwitches(record: StateRecord, xml: string): Task<StartVerdict> {
+    const { self, barriers } = this.#ports;
+    const found: SwitchBarrier[] = [];
+    for (const [image, barrier] of barriers === undefined ? [] : yield* barriers.read(record)) {
+      if (barrier === undefined) return { obstacle: `${image}${switchBarrierSuffix} cannot be read` };
+      if (isInForce(barrier, record)) found.push(barrier);
+      else if (barriers !== undefined) yield* barriers.remove(image);
+    }
+    const obstacle = switchObstacle(self, record, found, disksOf(xml));
+    if (obstacle === undefined) return {};
+    // An overlay beside its base has a better remedy.
+    const chain = yield* checkChain(this.#ports, record.guest, this.recordOf(record.guest), xml);
+    return chain.overlays?.length ? chain : { obstacle };
   }
 
   /** Says which image of a guest that is off is an incomplete copy, unless an operator has accepted its data. */

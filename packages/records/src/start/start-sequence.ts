@@ -142,6 +142,7 @@ export class StartSequence {
     if (current !== (isCheckEnough ? (verdict.facts?.record ?? current) : record))
       return yield* this.#prepare(guest, required, acquire);
     startCheck.enforce(guest, verdict);
+    if (current !== undefined) startCheck.enforce(guest, yield* startCheck.checkSwitches(current, own ?? current.xml));
     for (const domain of startCheck.leftovers(guest).superseded) yield* ports.removeDefinition(domain);
     if (current !== undefined) yield* this.#restore(current, verdict, own);
     yield* ports.converge(guest);

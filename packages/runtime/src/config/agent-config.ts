@@ -113,7 +113,7 @@ export function defaultAgentConfig(runDir = "/run/berth"): AgentConfig {
     httpListen: "127.0.0.1:7948",
     httpNames: [],
     passPeriodSeconds: 30,
-    guestDefaults: { mode: "quorum", onIsolated: { kind: "pause" }, keep: "longest_running" },
+    guestDefaults: { mode: "quorum", onIsolated: { kind: "pause", runsIfPinned: true }, keep: "longest_running" },
     guestRules: {},
     logLevel: "info",
     remoteOrders: true,

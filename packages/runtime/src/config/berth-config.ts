@@ -27,8 +27,8 @@ export interface BerthConfig {
   readonly stateDir: string;
   /** Where `env_disk` and `env_baseline` disks are created; no trailing slash. @default libvirt's own directory */
   readonly volumeDir: string;
-  /** Time to power off before a guest is destroyed. @default 60 s: longer than a usual Linux shutdown */
-  readonly shutdownTimeoutMs: number;
+  /** Time to power off before a guest is destroyed. @default 60 s, and longer while the guest writes */
+  readonly shutdownTimeoutMs?: number;
   /** Applies to `create` and `running` guests. @default "down", which also frees the guest's memory */
   readonly notOwnedState: NotOwnedState;
   /**
@@ -58,7 +58,6 @@ export const defaultConfig: BerthConfig = {
   policyPath: "/etc/berth/policy/promises.cf",
   stateDir: "/var/lib/berth",
   volumeDir: "/var/lib/libvirt/images",
-  shutdownTimeoutMs: 60_000,
   notOwnedState: "down",
   identitySeed: "",
   allowExecresult: false,

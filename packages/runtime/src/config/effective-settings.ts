@@ -42,6 +42,7 @@ export async function effectiveSettings(init: ConfigInit): Promise<readonly Sett
     refuseDowngrade: false,
     refuseOutdatedRelease: false,
     fencing: null,
+    shutdownTimeoutMs: null,
     ...config,
     ...agent,
     ...(config.embedded && { powerUpWaitSeconds: 0 }),
@@ -82,7 +83,7 @@ function ruleAsWritten(rule: Fields): Fields {
 }
 
 function asWritten(field: string, value: unknown): unknown {
-  if (field === "shutdownTimeoutMs") return Number(value) / 1_000;
+  if (field === "shutdownTimeoutMs" && value !== null) return Number(value) / 1_000;
   if (field !== "onIsolated") return value;
   const isolated = value as OnIsolated;
   if ("runsIfPinned" in isolated) return "run_if_pinned";

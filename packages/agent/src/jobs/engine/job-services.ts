@@ -11,6 +11,7 @@ import type { Operations, SnapshotSource } from "../../operations/operations.ts"
 import type { PolicySigning } from "../../operations/policy-signing.ts";
 import { guestItems } from "../../status/views/fleet-guests.ts";
 import { claimItems, hostItems } from "../../status/views/fleet-hosts.ts";
+import type { SwitchWatches } from "../../storage/records/switch-watches.ts";
 import type { jobCalls } from "./job-calls.ts";
 import { JobEngine } from "./job-engine.ts";
 import { JobList } from "./job-list.ts";
@@ -18,13 +19,14 @@ import { JobRequests } from "./job-requests.ts";
 import { JobSigning } from "./job-signing.ts";
 import { JobStore } from "./job-store.ts";
 
-interface Dependencies extends InspectionDependencies, Pick<HostContext, "network" | "clock"> {
+interface Dependencies extends InspectionDependencies, Pick<HostContext, "network" | "clock" | "events"> {
   readonly machine: Host;
   readonly store: Pick<RecordStore, "load">;
   readonly rpc: InspectionDependencies["rpc"] & Caller<typeof jobCalls>;
   readonly operations: Operations;
   readonly guestTasks: GuestTasks;
   readonly details: FleetDetails;
+  readonly switchWatches: Pick<SwitchWatches, "openJobs">;
   readonly policySigning: PolicySigning;
 }
 
@@ -35,7 +37,7 @@ export function createJobServices(deps: Dependencies, source: SnapshotSource) {
   const jobEngine = new JobEngine(parts, source);
   const requests = new JobRequests({ ...parts, jobEngine });
   serveInspections(deps);
-  deps.backups.openJobs = () => parts.jobStore.unfinished;
+  for (const user of [deps.backups, deps.switchWatches]) user.openJobs = () => parts.jobStore.unfinished;
   return {
     requests,
     engine: jobEngine,

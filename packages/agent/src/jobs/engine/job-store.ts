@@ -21,7 +21,7 @@ import { jobPath, openJobFiles } from "./job-files.ts";
 import { jobPeers } from "./job-peers.ts";
 import type { GuestJob, JobProgress } from "./job-schema.ts";
 
-interface Dependencies extends Pick<HostContext, "home" | "ownership" | "eventLog" | "policy"> {
+interface Dependencies extends Pick<HostContext, "home" | "ownership" | "eventLog" | "policy" | "events"> {
   readonly store: Pick<RecordStore, "load">;
   readonly startCheck: Pick<StartCheck, "recordOf">;
   readonly membership: Membership;
@@ -60,6 +60,8 @@ export class JobStore implements Service {
       taskOf(async () => {
         await files.ready();
         await writeFileAtomicallyAsync(jobPath(stateDir, entry.job.id), JSON.stringify(entry));
+        // The replica has the entry only once this has returned.
+        setImmediate(() => deps.events.emit("job-changed", entry.job.guests[0] ?? ""));
       }),
     );
     const ports = { self, replica: this.replica, peers: this.peers };

@@ -178,6 +178,7 @@ function executionStep({ known, on, snapshot, reachability, guest }: ExplainCont
   const twice = copy.duplicate ? "; the same UUID runs on another host as well" : "";
   const age = on.self ? "" : `, reported ${formatDuration((on.ageMs ?? 0) / 1_000)} ago`;
   const verdict = copy.state === "running" ? "yes" : "no";
-  const why = copy.state === "running" || !on.self || copy.here === null ? "" : `: ${copy.here.reason}`;
+  const isOrdinary = copy.state === "running" && copy.here?.phase !== "stopping";
+  const why = isOrdinary || !on.self || copy.here === null ? "" : `: ${copy.here.reason}`;
   return { check, verdict, text: `${guest} is ${copy.state} on ${on.host}${age}${twice}${why}` };
 }

@@ -44,6 +44,7 @@ const extensionSchema: z.ZodType<RecordExtension & { readonly sizesOf?: string }
   unopened: texts.exactOptional(),
   detached: texts.exactOptional(),
   formerDisks: texts.exactOptional(),
+  switching: z.array(z.object({ target: text, from: text, to: text.exactOptional() })).exactOptional(),
   isCommitting: flag,
   retired: z.array(z.object({ path: text, modifiedMs: z.number(), bytes: z.number().exactOptional() })).exactOptional(),
   backupFiles: texts.exactOptional(),
@@ -61,13 +62,13 @@ const extensionSchema: z.ZodType<RecordExtension & { readonly sizesOf?: string }
 
 /**
  * Release 0.5.0 copies the parts that it does not know into its own records, where sizes would outlast the shrinking of
- * a disk. So `sizesOf` names the one version of the record for which they are valid.
+ * a disk, and `switching` its job. So `sizesOf` names the one version of the record for which both are valid.
  */
 const versionOf = ({ epoch, serial, host }: StateVersion) => `${epoch}.${serial}.${host}`;
 
 export function encodeRecord<Record extends StateRecord>({ extension, ...record }: Record) {
   if (extension === undefined) return record;
-  const parts = { ...extension, ...(extension.sizes && { sizesOf: versionOf(record) }) };
+  const parts = { ...extension, ...((extension.sizes ?? extension.switching) && { sizesOf: versionOf(record) }) };
   // A comment may not contain two hyphens in a row, and a quoted element must not look like one of the definition.
   const json = JSON.stringify(parts).replaceAll("--", "\\u002d\\u002d").replaceAll("<", "\\u003c");
   return { ...record, xml: record.xml + opening + json + closing };
@@ -79,8 +80,9 @@ export function decodeRecord<Record extends StateRecord>(record: Record): Record
   if (at < 0) return record;
   try {
     const json = record.xml.slice(at + opening.length, -closing.length);
-    const { sizes, sizesOf, ...others } = extensionSchema.parse(JSON.parse(json));
-    const extension = sizes !== undefined && sizesOf === versionOf(record) ? { ...others, sizes } : others;
+    const { sizes, switching, sizesOf, ...others } = extensionSchema.parse(JSON.parse(json));
+    const extension =
+      sizesOf === versionOf(record) ? { ...others, ...(sizes && { sizes }), ...(switching && { switching }) } : others;
     return { ...record, xml: record.xml.slice(0, at), extension };
   } catch {
     return record;

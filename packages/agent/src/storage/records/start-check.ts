@@ -1,12 +1,21 @@
 import { guestRule } from "@berth/host-policy/promised-guests";
 import { RebuildCheck, type RebuildCheckPorts } from "@berth/records/rebuild/rebuild-check";
 import type { StartCheckPorts } from "@berth/records/start/start-check";
-import { cachedMetadataOf, classifyDisk, diskHost, mayBeVolume, newerOverlays } from "@berth/storage";
+import {
+  cachedMetadataOf,
+  classifyDisk,
+  diskHost,
+  mayBeVolume,
+  newerOverlays,
+  readSwitchBarriers,
+  removeSwitchBarrier,
+} from "@berth/storage";
 import type { HostContext } from "../../core/host-context.ts";
 import { realTimers, taskOf } from "../../core/tasks.ts";
 import { type DiskDependencies, hostDiskPorts } from "./disk-ports.ts";
 import { readReceipt } from "./disk-receipts.ts";
 import { hostPolicyPorts } from "./policy-ports.ts";
+import { sharedImages } from "./switch-watches.ts";
 
 interface Dependencies
   extends Pick<HostContext, "agent" | "config" | "domains" | "network" | "events" | "eventLog">,
@@ -40,6 +49,10 @@ export function hostStartCheck(dependencies: Dependencies): RebuildCheck {
     cachedMetadata: (source) =>
       mayBeVolume(source) ? cachedMetadataOf(classifyDisk(source, diskHost(policy.resolveVolume))) : undefined,
     newerOverlays: (path, known) => taskOf(() => newerOverlays(path, diskHost(policy.resolveVolume), known)),
+    barriers: {
+      read: (record) => taskOf(() => readSwitchBarriers(sharedImages(record, policy), diskHost())),
+      remove: (image) => taskOf(() => removeSwitchBarrier(image, diskHost())),
+    },
     onAccepted: (guest) => events.emit("record-changed", guest),
   });
 }

@@ -22,6 +22,7 @@ import type { GuestMetadata } from "./guest-metadata.ts";
 import { hostPolicyPorts } from "./policy-ports.ts";
 import type { RecordExchange } from "./record-exchange.ts";
 import type { StateRecordStore } from "./state-record-store.ts";
+import type { SwitchWatches } from "./switch-watches.ts";
 
 interface Dependencies
   extends Pick<HostContext, "agent" | "config" | "home" | "policy" | "domains" | "ownership" | "eventLog" | "events">,
@@ -30,6 +31,7 @@ interface Dependencies
   readonly protocol: Pick<ProtocolLoop, "handle">;
   readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory" | "uriOf">;
   readonly records: StateRecordStore;
+  readonly switchWatches: Pick<SwitchWatches, "isInOwnJob" | "firmwareStamp" | "update">;
   readonly recordExchange: Pick<RecordExchange, "publish" | "machine">;
 }
 
@@ -41,7 +43,8 @@ export class StateRecorder implements Service {
   readonly #deps: Dependencies;
 
   constructor(dependencies: Dependencies) {
-    const { config, home, policy, domains, ownership, eventLog, events, protocol, hypervisors } = dependencies;
+    const { config, home, policy, domains, ownership, eventLog, events, protocol, hypervisors, switchWatches } =
+      dependencies;
     const applied = new AppliedDefinitions(config);
     this.#deps = dependencies;
     this.machine = new Recorder({
@@ -77,6 +80,11 @@ export class StateRecorder implements Service {
       isRenamed: (guest) =>
         dependencies.recordExchange.machine.renames.successorOf(dependencies.records.get(guest)) !== undefined,
       watch: watchPaths,
+      switches: {
+        isInOwnJob: (guest) => switchWatches.isInOwnJob(guest),
+        firmwareStamp: (guest) => taskOf(() => switchWatches.firmwareStamp(guest)),
+        onRecorded: (guest, recording) => switchWatches.update(guest, recording),
+      },
       endStop: (guest) => this.endStop(guest),
       publish: (record) => dependencies.recordExchange.publish(record),
       recordChanged: (guest) => events.emit("record-changed", guest),

@@ -4,6 +4,7 @@
  * crash in between would leave this host believing that it owns a guest that another host runs.
  */
 
+import { powerOffMs, usualShutdownMs } from "../../base/shutdown-time.ts";
 import type { Now } from "../../base/time.ts";
 import { reservedMs } from "../../claimant/on-prepare-reply.ts";
 import { emptyRegister } from "../../formats/registers.ts";
@@ -38,16 +39,15 @@ const shutdownRetryMs = 10_000;
 
 export function stop(context: ControllerContext, g: GuestState, leaving: Leaving, now: Now): void {
   if (!context.here.observedOnce) return;
-  const shutdownMs = shutdownMsOf(g);
-  const sinceMs = ensureStopping(g, now);
+  const destroyMs = destroyMsOf(context, g, ensureStopping(g, now));
   setPhase(g, "stopping", leaving.why);
-  if (isActive(g) && now.bootMs >= Math.min(sinceMs + shutdownMs, leaving.byMs ?? Number.POSITIVE_INFINITY)) {
+  if (isActive(g) && now.bootMs >= Math.min(destroyMs, leaving.byMs ?? Number.POSITIVE_INFINITY)) {
     force(context, g, "destroy", `${leaving.why}; it did not shut down`, now);
     return;
   }
   if (!canBeginAction(context, g, now)) return;
   if (!context.rules.confirmedGone(g.observed?.state ?? "off")) {
-    context.wakeGuest(g, sinceMs + shutdownMs);
+    context.wakeGuest(g, destroyMs);
     const paused = g.observed?.state === "paused";
     paused ? force(context, g, "destroy", leaving.why, now) : shutdownOnce(context, g, leaving, now);
     return;
@@ -55,6 +55,15 @@ export function stop(context: ControllerContext, g: GuestState, leaving: Leaving
   if (context.rules.awaitsLastRecord(g.recordAwaited !== undefined))
     setPhase(g, "stopping", `${leaving.why}; ${g.recordAwaited}`);
   else if (leaving.keepsClaim !== true) releaseClaim(context, g, leaving, now);
+}
+
+/** Returns when (boot time) a guest is destroyed that has been shutting down since `sinceMs`. */
+export function destroyMsOf({ here, rules }: ControllerContext, g: GuestState, sinceMs: number): number {
+  const configuredMs = effectivePromise(g)?.shutdownMs;
+  if (!rules.shutdown.awaitsWrites(configuredMs === undefined)) return sinceMs + shutdownMsOf(g);
+  // A host that powers off may be running on a battery.
+  const limitMs = here.shutdown && Math.max(sinceMs, here.shutdown.sinceMs) + usualShutdownMs;
+  return Math.min(powerOffMs(sinceMs, g.seenWrites), limitMs ?? Number.POSITIVE_INFINITY);
 }
 
 function shutdownOnce(context: ControllerContext, g: GuestState, leaving: Leaving, now: Now): void {

@@ -1,5 +1,6 @@
 /** How an owned guest leaves this host: by live migration, or by a shutdown and a release. */
 
+import { type SeenWrites, withReading } from "../../base/shutdown-time.ts";
 import type { Now } from "../../base/time.ts";
 import type { HostId } from "../../base/types.ts";
 import type { Run } from "../../formats/run-id.ts";
@@ -39,6 +40,8 @@ interface Fields {
   /** A pending request to release the guest, for example from an operator or a drain. */
   release: ReleaseRequest | undefined;
   stoppingSinceMs: number | undefined;
+  /** Valid only while the guest is being stopped. */
+  seenWrites: SeenWrites | undefined;
 }
 
 export type DepartureState = Readonly<Fields>;
@@ -50,6 +53,7 @@ export const initialDeparture: DepartureState = {
   drainWaits: undefined,
   release: undefined,
   stoppingSinceMs: undefined,
+  seenWrites: undefined,
 };
 
 export function planDestination(g: Fields, host: HostId | undefined, untilMs: number): void {
@@ -111,8 +115,13 @@ export function withdrawRelease(g: Fields): void {
 
 /** Returns since when (boot time) the guest is being stopped. */
 export function ensureStopping(g: Fields, now: Now): number {
+  if (g.stoppingSinceMs === undefined) g.seenWrites = undefined;
   g.stoppingSinceMs ??= now.bootMs;
   return g.stoppingSinceMs;
+}
+
+export function noteWrites(g: Fields, bytes: number, now: Now): void {
+  g.seenWrites = withReading(g.seenWrites, bytes, now.bootMs);
 }
 
 export function cancelStopping(g: Fields): void {

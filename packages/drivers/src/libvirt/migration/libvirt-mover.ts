@@ -2,7 +2,7 @@
 
 import { isIPv6 } from "node:net";
 import { domainSize, hasUplink, writeXml, type XmlElement } from "@berth/domain-xml";
-import { type Connection, connect, type Domain, type MigrationFlags, type MigrationParameters } from "node-libvirt";
+import type { Connection, Domain, MigrationFlags, MigrationParameters } from "node-libvirt";
 import type {
   DirectEndpoint,
   GuestCheckpoints,
@@ -17,6 +17,7 @@ import type {
   RunningDisk,
   RunningGuest,
 } from "../../migration-driver.ts";
+import { connect } from "../connect.ts";
 import { withComparableCpu } from "../cpu-comparison.ts";
 import { isLibvirtCode, unreachable } from "../libvirt-failure.ts";
 import { defineDomain } from "../older-libvirt.ts";
@@ -121,7 +122,7 @@ class LibvirtMover implements MigrationDriver {
 
   async prepare(options: MigrationOptions, offer: MigrationOffer, direct?: DirectEndpoint): Promise<IncomingMigration> {
     const { migration, domains } = this.#libvirt;
-    await writeSeed(rootOf(offer.xml));
+    await writeSeed(this.#libvirt.uri, rootOf(offer.xml));
     // libvirt could define the guest in the finish phase, but that would add to the downtime.
     if (offer.definition !== undefined) {
       const domain = await defineDomain(this.#libvirt, withoutBacking(offer.definition, options.copied));
