@@ -17,7 +17,7 @@ export const ruleTargets = [
   "packages/records/src/replicas/volume-upkeep.ts",
   "packages/records/src/jobs/storage/{replica-repair,volume-removal}.ts",
   "packages/records/src/start/{copy-check,outdated-copy,outlived-disks,switch-check}.ts",
-  "packages/claims/src/dead-man/switch-barriers.ts",
+  "packages/claims/src/{base/shutdown-time,dead-man/switch-barriers}.ts",
   "packages/records/src/backups/{retention,restore-rules}.ts",
 ];
 

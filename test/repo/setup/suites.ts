@@ -83,6 +83,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     description: "every command that can delete data, and another tool's backups, judged by the contents of the disks",
     files: [
       "test/fleet/disks/{backup,commands,dissolve,failover,half-copies,interruptions,reused-names,volumes}.system.test.ts",
+      "test/fleet/disks/{seed-secrets,unrecorded-switches}.system.test.ts",
     ],
     needs: ["libvirt", "fuse", "virtnbdbackup"],
   },

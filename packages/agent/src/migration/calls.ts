@@ -193,7 +193,7 @@ export const moveCalls = declareCalls(hostCallDefaults, {
   ],
   landed: [z.object({ id }), z.object({ over: z.boolean(), cookie: text.optional() })],
   drop: [z.object({ id }), nothing],
-  // Sent after the guest has arrived. Older releases refuse both checkpoint calls.
+  // Sent after the guest has arrived.
   forgetCheckpoints: [
     z.object({ id, snapshots: z.boolean().optional() }),
     nothing,

@@ -63,7 +63,7 @@ export interface FeedGuest {
   readonly staysPaused?: true;
   /**
    * The incarnation whose lease is in this file owns the guest. Only such a guest is frozen and thawed; any other
-   * frozen guest is killed. Earlier releases never set this field. @default false
+   * frozen guest is killed. @default false
    */
   readonly owned?: true;
   /** Asks the dead-man to freeze the guest despite a valid lease, and never to thaw it once that is confirmed. */

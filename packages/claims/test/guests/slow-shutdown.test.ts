@@ -1,11 +1,12 @@
 import { expect, test } from "vitest";
 import type { OperatorCommand, PromisedGuest } from "../../src/index.ts";
+import { productionRules } from "../../src/testing.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";
 
 /** The guest never powers itself off. `writes` says whether it writes at a time since the order. */
-function ordered(writes: (seconds: number) => boolean | undefined, own: Partial<PromisedGuest> = {}) {
-  const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: [promised("db", own)] });
+function ordered(writes: (seconds: number) => boolean | undefined, own: Partial<PromisedGuest> = {}, rules = {}) {
+  const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: [promised("db", own)], rules });
   fleet.advanceUntil(() => fleet.running("db").length === 1, 10_000);
   fleet.advance(12_000);
   const [owner = ""] = fleet.running("db");
@@ -33,6 +34,11 @@ test.each([
   ["never stops writing", () => true, 1_800],
 ])("a guest that %s is powered off in time", (_, writes, expected) => {
   expect(ordered(writes).offAfter()).toBe(expected);
+});
+
+test("without its rule, a guest is powered off while it writes", () => {
+  const shutdown = { ...productionRules.shutdown, awaitsWrites: () => false };
+  expect(ordered(() => true, {}, { shutdown }).offAfter()).toBe(60);
 });
 
 test("a configured timeout is not extended", () => {

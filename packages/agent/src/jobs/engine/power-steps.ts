@@ -1,4 +1,4 @@
-/** Keeps a guest off during a revert. The job uses an ordinary stop order, which hosts of earlier releases obey too. */
+/** Keeps a guest off during a revert. The job uses an ordinary stop order. */
 import { stoppedOf, stoppedText } from "@berth/fleet/membership/stops";
 import type { FleetAccess } from "../../commands/fleet-access.ts";
 import { refusal } from "../../operations/host-checks.ts";
