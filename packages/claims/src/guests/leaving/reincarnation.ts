@@ -27,11 +27,16 @@ function isOld(g: GuestState): boolean {
   return claim.is !== "released" && g.earlierFeedEntry !== undefined;
 }
 
+/** A guest that has ended needs its claim until the voters have its last record, or its release would name an older one. */
+function needsClaim(g: GuestState): boolean {
+  return isActive(g) || g.recordAwaited !== undefined || g.isVersionPending;
+}
+
 /** Destroys the old incarnation's guests. Returns true once none is left and the next incarnation may begin. */
 export function clearOldIncarnation(context: ControllerContext, isSameBoot: boolean, now: Now): boolean {
   const { here, rules } = context;
   const survives = (g: GuestState) =>
-    isSameBoot && isActive(g) && !isFrozen(context, g) && rules.pins.survivesFence(needsNoLease(context, g));
+    isSameBoot && needsClaim(g) && !isFrozen(context, g) && rules.pins.survivesFence(needsNoLease(context, g));
   if (here.frozen.size > 0) context.feedChanged();
   let pending = here.hypervisor && !here.observedOnce ? 1 : 0;
   for (const g of context.all.values()) {
