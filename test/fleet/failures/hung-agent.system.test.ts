@@ -20,8 +20,8 @@ const hangsForMs = 60_000;
 /** The host of `pair` also has a guest that no other host may run, which must wait for that host throughout. */
 const guests = [
   { name: "pair", host: "h1|h2", disk: "locked" },
-  { name: "lone", host: "h1", disk: "locked" },
-  { name: "sole", host: "h2", disk: "unlocked" },
+  { name: "lone", host: "h1", disk: "locked", meta: ["on_isolated=pause"] },
+  { name: "sole", host: "h2", disk: "unlocked", meta: ["on_isolated=pause"] },
 ] as const;
 const image = "/var/lib/libvirt/images/wired.img";
 const nic = "<interface type='network'><source network='lan'/></interface>";

@@ -27,16 +27,22 @@ function isOld(g: GuestState): boolean {
   return claim.is !== "released" && g.earlierFeedEntry !== undefined;
 }
 
-/** A guest that has ended needs its claim until the voters have its last record, or its release would name an older one. */
-function needsClaim(g: GuestState): boolean {
-  return isActive(g) || g.recordAwaited !== undefined || g.isVersionPending;
+/**
+ * Whether a guest has ended under a pin, and the voters lack its last record. Its claim must then outlive a fence, because
+ * the release of a leftover pin would name an older record.
+ */
+function awaitsLastRecord(g: GuestState): boolean {
+  const isOff = !isActive(g) && g.action === undefined && !g.awaitsObservation && !g.resumeInFlight;
+  return isOff && ownedClaim(g)?.pinState !== undefined && (g.recordAwaited !== undefined || g.isVersionPending);
 }
 
 /** Destroys the old incarnation's guests. Returns true once none is left and the next incarnation may begin. */
 export function clearOldIncarnation(context: ControllerContext, isSameBoot: boolean, now: Now): boolean {
   const { here, rules } = context;
   const survives = (g: GuestState) =>
-    isSameBoot && needsClaim(g) && !isFrozen(context, g) && rules.pins.survivesFence(needsNoLease(context, g));
+    isSameBoot &&
+    !isFrozen(context, g) &&
+    rules.pins.survivesFence(isActive(g) ? needsNoLease(context, g) : awaitsLastRecord(g));
   if (here.frozen.size > 0) context.feedChanged();
   let pending = here.hypervisor && !here.observedOnce ? 1 : 0;
   for (const g of context.all.values()) {
@@ -52,7 +58,16 @@ export function clearOldIncarnation(context: ControllerContext, isSameBoot: bool
   const ended: [GuestId, number][] = [];
   for (const g of context.all.values()) {
     const claim = ownedClaim(g);
-    if (claim?.by !== "quorum" || survives(g)) continue;
+    if (claim?.by !== "quorum") continue;
+    if (survives(g)) {
+      // The claim continues only if the register still has the pin, so its removal has to begin again.
+      if (claim.pinState === "withdrawn")
+        setClaim(context, g, {
+          is: "owned",
+          claim: { ...claim, run: { ...claim.run, pin: context.pins.own }, pinState: "requested" },
+        });
+      continue;
+    }
     ended.push([g.guest, claim.epoch]);
     setClaim(context, g, free);
     allowProposal(g);
