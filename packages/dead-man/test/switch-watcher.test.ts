@@ -28,7 +28,7 @@ async function watching() {
   };
   const notes: LogEvent[] = [];
   const log = (note: LogEvent) => notes.push(note);
-  const watcher = new SwitchWatcher({ runDir, statusDirectory: runDir, hasLease: () => true, changeBarrier, log });
+  const watcher = new SwitchWatcher({ runDir, statusDirectory: runDir, mayExecute: () => true, changeBarrier, log });
   watcher.start();
   onTestFinished(() => watcher.stop());
   setStatus();

@@ -4,7 +4,7 @@ import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { berth } from "../../support/fleet/moving-fleet.ts";
 import { diskSite, diskXml, soon } from "./site.ts";
 
-const names = ["snapped", "copied", "aborted", "copying", "firmware", "plain"];
+const names = ["snapped", "copied", "aborted", "copying", "firmware", "merged", "attached", "plain"];
 const variables = "/var/lib/libvirt/qemu/nvram/firmware.fd";
 const withFirmware = (xml: string) =>
   xml
@@ -16,11 +16,12 @@ const withFirmware = (xml: string) =>
 const { fleet, on, sh, write } = diskSite(
   3,
   names.map((name) => ({ name, devices: diskXml(`${name}.raw`), ...(name === "firmware" && { edit: withFirmware }) })),
-  `mkdir -p elsewhere $(dirname ${variables}); truncate -s 4M ${names.map((name) => `${name}.raw`).join(" ")}
+  `mkdir -p elsewhere $(dirname ${variables}); truncate -s 4M second.raw ${names.map((name) => `${name}.raw`).join(" ")}
   truncate -s 128K code.fd ${variables}`,
 );
 const h2 = on("h2");
-const barriers = () => h2.sh("ls | sed -n 's/.raw.berth-switch$//p' | xargs");
+const barriers = () => h2.sh("ls | sed -n 's/[.].*berth-switch$//p' | xargs");
+const explain = async (guest: string) => (await berth(fleet().host("h2"), `explain guest/${guest}`)).stdout;
 const copy = (guest: string, options: string) =>
   sh(`virsh blockcopy ${guest} vda ${nasPath}/${guest}-copy.raw --format raw --transient-job --wait ${options}`);
 
@@ -33,6 +34,7 @@ async function contentsOn(guest: string, ...hosts: readonly string[]): Promise<s
 }
 
 test("a switch that the fleet has recorded leaves no barrier", async () => {
+  await sh(`virsh snapshot-create-as merged --disk-only --no-metadata --diskspec vda,file=${nasPath}/merged.top`);
   await copy("plain", "");
   await vi.waitFor(async () => expect(await barriers()).toBe("plain"), soon);
   await sh("virsh blockjob plain vda --pivot");
@@ -46,9 +48,12 @@ test("without an agent, a host marks each guest whose record is outdated, and no
   await sh(`virsh snapshot-create-as snapped night --disk-only --diskspec vda,file=${nasPath}/elsewhere/night.qcow2`);
   await copy("copied", "--pivot");
   await copy("aborted", "--finish");
+  await sh(
+    `virsh blockcommit merged vda --active --pivot; virsh attach-disk attached ${nasPath}/second.raw vdb --persistent`,
+  );
   await sh(`echo entry | dd of=${variables} conv=notrunc`);
   for (const name of names) await write(name, 2);
-  await vi.waitFor(async () => expect(await barriers()).toBe("copied copying firmware snapped"), soon);
+  await vi.waitFor(async () => expect(await barriers()).toBe("attached copied copying firmware merged snapped"), soon);
 });
 
 test("after its power cut, the marked guests stay off and name what they lack", async () => {
@@ -59,10 +64,11 @@ test("after its power cut, the marked guests stay off and name what they lack", 
     ["snapped", `from ${nasPath}/snapped.raw to ${nasPath}/elsewhere/night.qcow2 on h1`],
     ["copied", `from ${nasPath}/copied.raw to ${nasPath}/copied-copy.raw on h1`],
     ["copying", `from ${nasPath}/copying.raw to ${nasPath}/copying-copy.raw on h1`],
+    ["merged", `from ${nasPath}/merged.top to ${nasPath}/merged.raw on h1`],
+    ["attached", `${nasPath}/second.raw was attached on h1`],
     ["firmware", "UEFI variables or TPM state changed on h1"],
   ] as const) {
-    const said = async () => (await berth(fleet().host("h2"), `explain guest/${name}`)).stdout;
-    await vi.waitFor(async () => expect(await said()).toContain(reason), soon);
+    await vi.waitFor(async () => expect(await explain(name)).toContain(reason), soon);
     expect(await contentsOn(name, "h2", "h3")).toEqual([]);
   }
 });
@@ -71,10 +77,10 @@ test("an operator can accept the old image, and the other guests start from thei
   await h2.run("accept-data copying --yes --operator ann");
   await vi.waitFor(async () => expect(await contentsOn("copying", "h2")).toEqual(["02 00"]), soon);
   await fleet().host("h1").boot();
-  for (const name of ["snapped", "copied", "firmware"])
-    await vi.waitFor(async () => expect(await contentsOn(name, "h1", "h2", "h3")).toEqual(["02 00"]), {
-      ...soon,
-      timeout: 120_000,
-    });
+  for (const name of ["snapped", "copied", "firmware", "attached", "merged"]) {
+    const starts = async () => expect(await contentsOn(name, "h1", "h2", "h3"), await explain(name)).toEqual(["02 00"]);
+    await vi.waitFor(starts, { timeout: 50_000, interval: 1_000 });
+  }
+  expect(await sh("virsh domblklist attached")).toContain("second.raw");
   expect(await sh(`head -c 5 ${variables}`)).toBe("entry");
 });

@@ -8,6 +8,7 @@ const entities: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">",
  */
 export function liveDisksIn(xml: string): LiveDisks {
   const disks = [...xml.slice(xml.lastIndexOf("<devices>")).matchAll(/<disk .*?<\/disk>/gs)].flatMap(([disk]) => {
+    if (disk.includes("<readonly/>")) return [];
     const [own = "", job] = disk.split("<mirror ");
     const [target, place, mirror] = [attribute(disk, "target", "dev"), placeIn(own), job && placeIn(job)];
     return target === undefined || place === undefined ? [] : [{ target, place, ...(mirror && { mirror }) }];

@@ -14,11 +14,13 @@ export interface DiskPlace {
   readonly place: string;
 }
 
-/** `to` is unknown while a snapshot is being made. */
+/** A disk that was attached has no `from`. `to` is unknown while a snapshot is being made. */
 export interface DiskSwitch {
   readonly target: string;
-  readonly from: string;
+  readonly from?: string;
   readonly to?: string;
+  /** The guest was seen on `to`. */
+  readonly isDone?: true;
 }
 
 /** Stored beside an image, so its field names are fixed. */
@@ -35,6 +37,8 @@ export interface WatchedRecord {
   readonly version: StateVersion;
   /** The shared disks. Empty once the guest has stopped. */
   readonly disks: readonly DiskPlace[];
+  /** The targets of all disks that the guest had when it was recorded. */
+  readonly targets?: readonly string[];
   /** The shared image file beside which a start from this record looks for a barrier. */
   readonly image?: string;
   /** The times and lengths of the firmware files just before they were read. */
@@ -53,7 +57,7 @@ export interface SwitchWatch {
 }
 
 export interface LiveDisks {
-  /** `mirror` is the image to which a block job may pivot. */
+  /** The writable disks. `mirror` is the image to which a block job may pivot. */
   readonly disks: readonly (DiskPlace & { readonly mirror?: string })[];
   /** A snapshot is being made while the guest executes. */
   readonly isSnapshotting: boolean;
@@ -61,11 +65,11 @@ export interface LiveDisks {
 
 /** Returns the switches away from the recorded disks that have happened, or can happen at any moment. */
 export function switchesOf(recorded: readonly DiskPlace[], live: LiveDisks): DiskSwitch[] {
-  return recorded.flatMap(({ target, place: from }) => {
+  return recorded.flatMap(({ target, place: from }): DiskSwitch[] => {
     const disk = live.disks.find((each) => each.target === target);
     if (disk === undefined) return [];
-    const to = disk.place === from ? disk.mirror : disk.place;
-    if (to !== undefined) return [{ target, from, to }];
+    if (disk.place !== from) return [{ target, from, to: disk.place, isDone: true }];
+    if (disk.mirror !== undefined) return [{ target, from, to: disk.mirror }];
     return live.isSnapshotting ? [{ target, from }] : [];
   });
 }
@@ -80,8 +84,11 @@ export function wantedBarriers(
   overdueStamp: string | undefined,
 ): ReadonlyMap<string, SwitchBarrier> {
   const wanted = new Map<string, SwitchBarrier>();
-  for (const { version: record, disks, image, firmwareStamp } of records) {
-    const switches = isInOwnJob ? [] : switchesOf(disks, live);
+  for (const { version: record, disks, targets, image, firmwareStamp } of records) {
+    const attached = live.disks.flatMap(({ target, place: to }) =>
+      targets?.includes(target) === false ? { target, to } : [],
+    );
+    const switches = isInOwnJob ? [] : [...switchesOf(disks, live), ...attached];
     const isFirmwareNewer = overdueStamp !== undefined && overdueStamp !== firmwareStamp;
     if (image !== undefined && (switches.length > 0 || isFirmwareNewer))
       wanted.set(image, { version: 1, uuid, record, switches, isFirmwareNewer });

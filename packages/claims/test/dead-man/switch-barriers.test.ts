@@ -31,7 +31,7 @@ const wanted = (...args: Parameters<typeof wantedBarriers>) => Object.fromEntrie
 
 describe("a barrier is wanted", () => {
   test.each([
-    ["after a switch", on("/b"), toB],
+    ["after a switch", on("/b"), { ...toB, isDone: true }],
     ["while a block job can pivot", on("/a", { mirror: "/b" }), toB],
     ["while a snapshot is made", on("/a", {}, true), { target: "vda", from: "/a" }],
   ])("%s, unless one of Berth's jobs does that", (_, live, expected) => {
@@ -41,7 +41,14 @@ describe("a barrier is wanted", () => {
 
   test("for the newest record that lacks the change, until a majority has a later one", () => {
     const records = [record(1, "/a"), record(2, "/a"), record(3, "/b")];
-    expect(wanted(watch({ records }), on("/b"), undefined)).toEqual({ "/a": barrier(2, [toB]) });
+    expect(wanted(watch({ records }), on("/b"), undefined)).toEqual({ "/a": barrier(2, [{ ...toB, isDone: true }]) });
+  });
+
+  test("for a disk that was attached since the record", () => {
+    const records = [{ ...record(1, "/a"), targets: ["vda"] }];
+    expect(wanted(watch({ records }), on("/a"), undefined)).toEqual({
+      "/a": barrier(1, [{ target: "vdb", to: "/other" }]),
+    });
   });
 
   test("for overdue firmware state, also during one of Berth's jobs", () => {
@@ -72,6 +79,7 @@ test("the disks of a status file are read without their backing images", () => {
         <mirror type='network' job='copy'><source protocol='rbd' name='vms/db'/></mirror><target dev='vda'/></disk>
       <disk type='volume'><source pool='fast' volume='db'/><target dev='vdb'/></disk>
       <disk type='block'><source dev='/dev/vg/db'/><target dev='vdc'/></disk>
+      <disk type='file'><source file='/seed'/><target dev='vdz'/><readonly/></disk>
       <disk type='file' device='cdrom'><target dev='sda'/></disk>
     </devices></domain></domstatus>`;
   expect(liveDisksIn(status("running"))).toEqual({

@@ -93,14 +93,15 @@ export async function runDeadMan(settings: DeadManSettings, problems: readonly s
     });
   }
   runner.start();
-  const hasLease = () => {
+  const mayExecute = (guest: string) => {
     const feed = readExtendedFeed(paths);
-    return feed !== undefined && holderRemainingMs(feed.deadline, clock.now()) > 0;
+    if (feed === undefined) return false;
+    return holderRemainingMs(feed.deadline, clock.now()) > 0 || !feed.guests.some((each) => each.guest === guest);
   };
   new SwitchWatcher({
     runDir: settings.runDir,
     statusDirectory: settings.pidDirectory,
-    hasLease,
+    mayExecute,
     changeBarrier,
     log,
   }).start();

@@ -21,8 +21,8 @@ export interface WatcherDependencies {
   readonly runDir: string;
   /** Has libvirt's status files. */
   readonly statusDirectory: string;
-  /** Whether the listed guests may execute. Stopping one can write its firmware state without the guest's doing. */
-  hasLease(): boolean;
+  /** False once the dead-man stops the guest, which can write its firmware state without the guest's doing. */
+  mayExecute(guest: GuestId): boolean;
   changeBarrier(image: string, barrier: SwitchBarrier | undefined): Promise<void>;
   log(note: LogEvent): void;
 }
@@ -78,7 +78,6 @@ class WatchedSwitches {
   #watch: SwitchWatch;
   /** Kept when the guest's process ends, because its last disks may still be unrecorded. */
   #live: LiveDisks = { disks: [], isSnapshotting: false };
-  #isRunning = false;
   #firmwareWatchers: FSWatcher[] = [];
   #firmwareTimer: NodeJS.Timeout | undefined;
   #overdueStamp: string | undefined;
@@ -113,8 +112,7 @@ class WatchedSwitches {
 
   readStatus(): void {
     const status = readOrUndefined(join(this.#deps.statusDirectory, `${this.name}.xml`));
-    this.#isRunning = status?.includes(`<uuid>${this.#watch.uuid}</uuid>`) === true;
-    if (status !== undefined && this.#isRunning) this.#live = liveDisksIn(status);
+    if (status?.includes(`<uuid>${this.#watch.uuid}</uuid>`)) this.#live = liveDisksIn(status);
     void this.#converge();
   }
 
@@ -125,13 +123,13 @@ class WatchedSwitches {
   }
 
   #onFirmwareChanged(): void {
-    if (this.#firmwareTimer !== undefined || !this.#deps.hasLease()) return;
+    if (this.#firmwareTimer !== undefined || !this.#deps.mayExecute(this.name)) return;
     const timer = setTimeout(async () => {
       const stamp = await firmwareStamp(this.#watch.firmware);
       if (this.#firmwareTimer !== timer) return;
       this.#firmwareTimer = undefined;
       const confirmed = this.#watch.records[0]?.firmwareStamp;
-      if (this.#isRunning && confirmed !== undefined) this.#overdueStamp = stamp === confirmed ? undefined : stamp;
+      if (confirmed !== undefined) this.#overdueStamp = stamp === confirmed ? undefined : stamp;
       await this.#converge();
     }, firmwarePatienceMs);
     this.#firmwareTimer = timer;

@@ -1,6 +1,6 @@
 /** Hides the cloud-init secrets that an earlier release or virsh has left where every user can read them. */
-import { chmod, readdir } from "node:fs/promises";
-import { join } from "node:path";
+import { constants, open, readdir } from "node:fs/promises";
+import { basename, join } from "node:path";
 import { childNamed, elementsOf, keptSeedDirectory, seedDirectory, writeXml } from "@berth/domain-xml";
 import { type Connection, connect, type Domain } from "node-libvirt";
 import { inSnapshotTurn, withoutPrefix } from "./connect.ts";
@@ -9,14 +9,25 @@ import { concealSecrets, hasPlainSecret } from "./seed-secrets.ts";
 
 /** Restarts no guest. Returns the reason for each domain that keeps its secrets. */
 export async function hideExposedSecrets(uri: string): Promise<ReadonlyMap<string, unknown>> {
+  const failures = new Map<string, unknown>();
   for (const directory of [seedDirectory, keptSeedDirectory])
     for (const name of await readdir(directory).catch(() => []))
-      if (name.endsWith(".iso")) await chmod(join(directory, name), 0o600).catch(() => {});
+      if (name.endsWith(".iso"))
+        await makePrivate(join(directory, name)).catch((error: unknown) => failures.set(basename(name, ".iso"), error));
   await using libvirt = await connect(uri);
-  const failures = new Map<string, unknown>();
   for (const domain of await libvirt.domains.list())
     await hideIn(libvirt, domain).catch((error: unknown) => failures.set(domain.name, error));
   return failures;
+}
+
+/** The agent's unit may change the owner of any file, but the mode only of its own. */
+async function makePrivate(path: string): Promise<void> {
+  await using file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
+  const { mode, uid } = await file.stat();
+  if ((mode & 0o077) === 0) return;
+  await file.chown(process.geteuid?.() ?? 0, -1);
+  await file.chmod(0o600);
+  await file.chown(uid, -1);
 }
 
 async function hideIn(libvirt: Connection, domain: Domain): Promise<void> {

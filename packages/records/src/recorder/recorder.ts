@@ -29,8 +29,15 @@ export interface RecorderPorts extends HomePorts, GatePorts, HistoryPorts {
   readonly switches?: {
     isInOwnJob(guest: GuestId): boolean;
     firmwareStamp(guest: GuestId): Task<string | undefined>;
-    onRecorded(guest: GuestId, recording: { isLive: boolean; firmwareStamp: string | undefined }): void;
+    onRecorded(guest: GuestId, recording: Recording): void;
   };
+}
+
+/** What a record was last compared with. */
+export interface Recording {
+  readonly isLive: boolean;
+  readonly firmwareStamp: string | undefined;
+  readonly active: string | undefined;
 }
 
 /** The inputs of the last recording. While they are unchanged, nothing is parsed or inspected. */
@@ -142,6 +149,12 @@ export class Recorder {
   /** Notes the end of a block commit, so that a definition below the overlay is valid if the guest stops unrecorded. */
   onMerged(guest: GuestId): void {
     if (this.#isRecorded(guest)) this.#merged.set(guest, {});
+  }
+
+  /** Records the definition of a guest that is off, and that had left its recorded overlay by a block commit. */
+  *recordMerge(guest: GuestId): Task {
+    this.onMerged(guest);
+    yield* this.#tryRecord(guest, "change");
   }
 
   /** Drops outdated and incomplete cache entries. The caller then requests a recording of every promised guest. */
@@ -277,7 +290,8 @@ export class Recorder {
       if (isIncomplete) this.#incomplete.add(guest);
       if (inputs.isLive) this.#watch(guest, changing);
       yield* this.#writer.commit(guest, content, inputs.epoch, occasion === "start");
-      if (occasion !== "surrender") switches?.onRecorded(guest, { isLive: inputs.isLive, firmwareStamp });
+      if (occasion !== "surrender")
+        switches?.onRecorded(guest, { isLive: inputs.isLive, firmwareStamp, active: inputs.active });
       if (this.#merged.get(guest) === merged) this.#merged.delete(guest);
       if (inputs.isLive && this.#gate.active.has(guest)) this.#origins.delete(guest);
     } catch (error) {

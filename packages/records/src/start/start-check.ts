@@ -34,7 +34,7 @@ import { outdatedCopy } from "./outdated-copy.ts";
 import { outlivedDiskObstacle } from "./outlived-disks.ts";
 import { type ReceivedDisks, withFlatCopies, withReceivedDisks } from "./received-disks.ts";
 import { awaitHome, awaitRecords, type WaitPorts } from "./record-waits.ts";
-import { isInForce, switchObstacle } from "./switch-check.ts";
+import { isInForce, showsMerge, switchObstacle } from "./switch-check.ts";
 
 export interface StartCheckPorts
   extends WaitPorts,
@@ -111,7 +111,7 @@ export class StartCheck {
   readonly reverting = new Map<GuestId, string>();
   readonly #ports: StartCheckPorts;
   readonly #accepted = new Map<GuestId, Acceptance>();
-  /** Until when the readiness check looks for overlays of a guest, because a start here has found one. */
+  /** Until when the readiness check looks for overlays and barriers of a guest, because a start here has found one. */
   readonly #overlaidUntilMs = new Map<GuestId, number>();
   readonly #refused = new Map<GuestId, RefusedDefinition>();
   /** The starts, by their `acquire`, that may have activated disks themselves. */
@@ -284,10 +284,17 @@ export class StartCheck {
       obstacles.set(guest, { ...obstacle, why: obstacle.why + remedy });
     }
     // Report overlays, or the hosts may pass the guest around and never reach the one whose definition names them.
-    for (const { guest, xml } of records) {
+    for (const record of records) {
+      const { guest, xml } = record;
       if (obstacles.has(guest) || (this.#overlaidUntilMs.get(guest) ?? 0) <= this.#ports.nowMs()) continue;
       const { obstacle, overlays = [] } = yield* checkChain(this.#ports, guest, this.recordOf(guest), xml);
       if (obstacle !== undefined && overlays.length > 0) obstacles.set(guest, { why: obstacle, isUnknown: false });
+      // The record's author starts from its own definition, which may have the new image.
+      else if (record.host !== versionHost(this.#ports.self)) {
+        const why = yield* this.#switchObstacle(record, xml);
+        if (why !== undefined)
+          obstacles.set(guest, { why: `${why}; see \`berth accept-data --help\``, isUnknown: false });
+      }
     }
     return obstacles;
   }
@@ -391,23 +398,37 @@ export class StartCheck {
     return { obstacle: obstacle?.why };
   }
 
+  /** Whether this host has merged an overlay of the guest's last run, and has failed before it could record that. */
+  *hasUnrecordedMerge(guest: GuestId): Task<boolean> {
+    const [{ barriers }, record] = [this.#ports, this.recordOf(guest)];
+    if (barriers === undefined || record?.applied !== true || record.disks.every(({ backing }) => backing.length === 0))
+      return false;
+    return [...(yield* barriers.read(record)).values()].some((barrier) => barrier && showsMerge(barrier, record));
+  }
+
   /**
    * Checks that the last owner has not left the recorded disks or firmware state. This must precede the restoring of
    * the record, after which this host would write a newer one.
    */
   *checkSwitches(record: StateRecord, xml: string): Task<StartVerdict> {
-    const { self, barriers } = this.#ports;
-    const found: SwitchBarrier[] = [];
-    for (const [image, barrier] of barriers === undefined ? [] : yield* barriers.read(record)) {
-      if (barrier === undefined) return { obstacle: `${image}${switchBarrierSuffix} cannot be read` };
-      if (isInForce(barrier, record)) found.push(barrier);
-      else if (barriers !== undefined) yield* barriers.remove(image);
-    }
-    const obstacle = switchObstacle(self, record, found, disksOf(xml));
+    const obstacle = yield* this.#switchObstacle(record, xml);
     if (obstacle === undefined) return {};
+    this.#overlaidUntilMs.set(record.guest, this.#ports.nowMs() + refusalWatchMs);
     // An overlay beside its base has a better remedy.
     const chain = yield* checkChain(this.#ports, record.guest, this.recordOf(record.guest), xml);
     return chain.overlays?.length ? chain : { obstacle };
+  }
+
+  *#switchObstacle(record: StateRecord, xml: string): Task<string | undefined> {
+    const { self, barriers, guest } = this.#ports;
+    const found: SwitchBarrier[] = [];
+    for (const [image, barrier] of barriers === undefined ? [] : yield* barriers.read(record)) {
+      if (barrier === undefined) return `${image}${switchBarrierSuffix} cannot be read`;
+      if (isInForce(barrier, record)) found.push(barrier);
+      // Any other host could remove the barrier that the owner is just writing.
+      else if (barriers !== undefined && guest(record.guest)?.owned === true) yield* barriers.remove(image);
+    }
+    return switchObstacle(self, record, found, disksOf(xml));
   }
 
   /** Says which image of a guest that is off is an incomplete copy, unless an operator has accepted its data. */

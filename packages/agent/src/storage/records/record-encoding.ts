@@ -44,7 +44,9 @@ const extensionSchema: z.ZodType<RecordExtension & { readonly sizesOf?: string }
   unopened: texts.exactOptional(),
   detached: texts.exactOptional(),
   formerDisks: texts.exactOptional(),
-  switching: z.array(z.object({ target: text, from: text, to: text.exactOptional() })).exactOptional(),
+  switching: z
+    .array(z.object({ target: text, from: text.exactOptional(), to: text.exactOptional(), isDone: flag }))
+    .exactOptional(),
   isCommitting: flag,
   retired: z.array(z.object({ path: text, modifiedMs: z.number(), bytes: z.number().exactOptional() })).exactOptional(),
   backupFiles: texts.exactOptional(),

@@ -1,6 +1,7 @@
 /** Tells the dead-man from which records a successor could start each guest that this host owns. */
+
 import { mkdirSync } from "node:fs";
-import { type GuestId, versionHost, type WatchedRecord, withRecord } from "@berth/claims";
+import { type GuestId, liveDisksIn, versionHost, type WatchedRecord, withRecord } from "@berth/claims";
 import {
   firmwareStamp,
   readWatch,
@@ -10,6 +11,7 @@ import {
   writeWatch,
 } from "@berth/dead-man/switches/watch-files";
 import { type Job, stepTraits } from "@berth/records/jobs/job";
+import type { Recording } from "@berth/records/recorder/recorder";
 import { isSameValue } from "@berth/records/same-value";
 import type { StateRecord } from "@berth/records/state-record";
 import { reasonOf } from "@berth/runtime/agent-error";
@@ -23,11 +25,6 @@ interface Dependencies extends Pick<HostContext, "agent" | "home" | "policy" | "
 
 /** How often the voters' confirmation of a record is looked for. */
 const confirmationMs = 100;
-
-export interface Recording {
-  readonly isLive: boolean;
-  readonly firmwareStamp: string | undefined;
-}
 
 export class SwitchWatches implements Service {
   readonly tickMs = 30_000;
@@ -43,7 +40,8 @@ export class SwitchWatches implements Service {
   isInOwnJob(guest: GuestId): boolean {
     return this.openJobs().some(
       ({ guests, steps, at }) =>
-        guests[0] === guest && steps.slice(0, at + 1).some(({ kind }) => stepTraits[kind].switches),
+        guests[0] === guest &&
+        steps.slice(0, at + 1).some(({ kind }) => stepTraits[kind].switches ?? stepTraits[kind].gives),
     );
   }
 
@@ -57,14 +55,20 @@ export class SwitchWatches implements Service {
     const { agent, home, records, ownership, eventLog } = this.#deps;
     const [record, view] = [records.get(guest), ownership.guest(guest)];
     this.#unconfirmed.delete(guest);
-    if (record?.host !== versionHost(home.self) || view?.owned !== true || view.isInGossipMode) return;
+    if (record === undefined) return;
+    if (record.host !== versionHost(home.self) || view?.owned !== true || view.isInGossipMode) {
+      removeWatch(agent.runDir, record.uuid);
+      return;
+    }
     const before = readWatch(agent.runDir, record.uuid);
     const last = before?.records.at(-1);
     if (last === undefined && (recording?.isLive !== true || this.#imageOf(record) === undefined)) return;
     const { isLive, firmwareStamp: stamp } = recording ?? { ...last, isLive: last?.disks.length !== 0 };
+    const targets = recording ? liveDisksIn(recording.active ?? "").disks.map(({ target }) => target) : last?.targets;
+    const latest = { ...this.#watched(record, isLive, stamp), ...(targets?.length && { targets }) };
     const confirmed = view.record?.isPending === false ? view.record.version : undefined;
-    const kept = withRecord(before?.records ?? [], this.#watched(record, isLive, stamp), confirmed);
-    const firmware = isLive ? localFirmware(record) : [];
+    const kept = withRecord(before?.records ?? [], latest, confirmed);
+    const firmware = localFirmware(record);
     const watch = { guest, uuid: record.uuid, firmware, isInOwnJob: this.isInOwnJob(guest), records: kept };
     if (kept.length > 1) this.#awaitConfirmation(guest);
     if (isSameValue(before, { ...watch, version: 1 })) return;

@@ -23,6 +23,7 @@ import { isLibvirtCode, unreachable } from "../libvirt-failure.ts";
 import { defineDomain } from "../older-libvirt.ts";
 import { refreshPoolsOf } from "../pool-refresh.ts";
 import { writeSeed } from "../seed-image.ts";
+import { concealSecrets, revealSecrets } from "../seed-secrets.ts";
 import { hostObstacle, obstacleOf, withExplicitCpu } from "./host-fit.ts";
 import { libvirtCheckpoints } from "./libvirt-checkpoints.ts";
 import { createEmptyDisk, migrationSockets } from "./migration-files.ts";
@@ -122,7 +123,9 @@ class LibvirtMover implements MigrationDriver {
 
   async prepare(options: MigrationOptions, offer: MigrationOffer, direct?: DirectEndpoint): Promise<IncomingMigration> {
     const { migration, domains } = this.#libvirt;
-    await writeSeed(this.#libvirt.uri, rootOf(offer.xml));
+    // A source that has gone back to release 0.5.0 offers references, whose text only the definition has. @until 0.7.0
+    await concealSecrets(offer.definition ?? "");
+    await writeSeed(this.#libvirt.uri, rootOf(revealSecrets(offer.xml)));
     // libvirt could define the guest in the finish phase, but that would add to the downtime.
     if (offer.definition !== undefined) {
       const domain = await defineDomain(this.#libvirt, withoutBacking(offer.definition, options.copied));
