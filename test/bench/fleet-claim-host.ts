@@ -117,7 +117,7 @@ await network.start();
 loop.handle({ kind: "capacity", weight: 1, memoryFreeKib: 1 << 20, hypervisorUp: true });
 loop.handle({ kind: "observed", guests: [] });
 loop.handle({ kind: "policy", guests: [] });
-setInterval(() => loop.handle({ kind: "dead-man-alive", watchdog: false }), 250);
+setInterval(() => loop.handle({ kind: "dead-man-alive" }), 250);
 
 if (Number(count) > 0) {
   await until(

@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { unfencedAfter } from "../src/claimant/unfenced.ts";
 import { encodeRunId, type Run } from "../src/formats/run-id.ts";
 import { isRecordCurrent, nextStateVersion } from "../src/index.ts";
+import { productionRules } from "../src/rules/rules.ts";
 import { SmallFleet } from "./support/small-fleet.ts";
 import { promised } from "./support/small-machine.ts";
 
@@ -44,7 +45,7 @@ test("the longest runId stays within the 512 characters that released agents acc
     epoch: 1,
     run: { name: "", unfenced: [{ host: "b".repeat(92), inc: max }] },
   };
-  const hosts = unfencedAfter(before, self, true) ?? [];
+  const hosts = unfencedAfter(before, self, productionRules) ?? [];
   expect(encode({ name: "", unfenced: hosts })).toHaveLength(256);
   expect(encode({ name: `${self}/${max}/${max}`, unfenced: hosts, version: longest }).length).toBeLessThanOrEqual(512);
 });

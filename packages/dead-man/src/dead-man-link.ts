@@ -1,4 +1,4 @@
-import type { DeadManFeed, FrozenGuest, GuestId, Now } from "@berth/claims";
+import type { DeadManFeed, FrozenGuest, Guard, GuestId, Now } from "@berth/claims";
 
 export interface DeadManHeartbeat {
   readonly pid: number;
@@ -12,10 +12,14 @@ export interface DeadManHeartbeat {
   readonly expiredMs?: number;
   /** Whether the dead-man's libvirt connection works. Without it the dead-man can kill guests but not suspend them. */
   readonly libvirtUp: boolean;
-  /** `absent`: none configured. `failed`: cannot be opened or written. `stopped`: not fed, so that the host resets. */
+  /** `fed`: the device works, and is fed whenever it is armed. `stopped`: it is not fed, so that the host resets. */
   readonly watchdog: "fed" | "stopped" | "failed" | "absent";
-  /** The longest time from a feed to the reset; absent if unknown. Must not exceed the protocol's bound W. */
+  /** The longest time from a feed to the reset; absent if unknown. */
   readonly watchdogTimeoutMs?: number;
+  /** What this host's claims are to state. Absent with `watchdog: none`. */
+  readonly guard?: Guard;
+  /** The device is open, and is fed for the dead-man's list. @default false */
+  readonly isArmed?: boolean;
   /** Messages about what the dead-man lacks, such as priority, watchdog or permission to kill. Empty when healthy. */
   readonly degraded: readonly string[];
   /** Guests that released their disks and have not reacquired them. Read by a restarted dead-man. @default none */

@@ -1,9 +1,10 @@
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { type DeadManFeed, type ExtendedLease, type Now, withExtension } from "@berth/claims";
+import { type DeadManFeed, type ExtendedLease, type Now, permitOf, withExtension } from "@berth/claims";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { DeadManHeartbeat, DeadManLink, DeadManLiveness } from "./dead-man-link.ts";
 import { readTmpfsFile, replaceTmpfsFile } from "./tmpfs-file.ts";
+import { FeederFiles } from "./watchdog/feeder-files.ts";
 
 /** The agent's main thread replaces `feed`, its lease thread `lease`, and the dead-man `heartbeat`. */
 type DeadManPaths = Readonly<Record<"feed" | "lease" | "heartbeat", string>>;
@@ -20,6 +21,13 @@ export function readExtendedFeed(paths: DeadManPaths): DeadManFeed | undefined {
   return existsSync(paths.lease) ? withExtension(feed, readTmpfsFile(paths.lease) as ExtendedLease | undefined) : feed;
 }
 
+/** The standby and a new agent's lease thread may both write, so each process has its own draft. */
+export function publishExtension(runDir: string, lease: ExtendedLease): void {
+  const { lease: path } = deadManPaths(runDir);
+  replaceTmpfsFile(path, lease, `${path}.${process.pid}`);
+  new FeederFiles(runDir, lease.bootId).writeExtension(lease);
+}
+
 /** How far the dead-man's clock reading may be ahead of the agent's: two ticks of the coarser clock. */
 const clockToleranceMs = 20;
 /** A heartbeat older than this is stale, even if its poll number is new. @default 2 s: the protocol's liveness limit */
@@ -32,20 +40,19 @@ export function openDeadManLink(runDir: string, bootId: string): DeadManLink {
   } catch (cause) {
     throw feedFailed(runDir, cause);
   }
-  return new FileLink({ paths: deadManPaths(runDir), bootId });
+  return new FileLink(runDir, bootId);
 }
 
 class FileLink implements DeadManLink {
   readonly #paths: DeadManPaths;
   readonly #bootId: string;
+  readonly #feeder: FeederFiles;
   #seen = "";
 
-  constructor(options: {
-    readonly paths: DeadManPaths;
-    readonly bootId: string;
-  }) {
-    this.#paths = options.paths;
-    this.#bootId = options.bootId;
+  constructor(runDir: string, bootId: string) {
+    this.#paths = deadManPaths(runDir);
+    this.#bootId = bootId;
+    this.#feeder = new FeederFiles(runDir, bootId);
   }
 
   readFeed(): DeadManFeed | undefined {
@@ -56,6 +63,7 @@ class FileLink implements DeadManLink {
   writeFeed(feed: DeadManFeed): void {
     try {
       replaceTmpfsFile(this.#paths.feed, feed);
+      this.#feeder.writePermit(permitOf(feed));
     } catch (cause) {
       throw feedFailed(this.#paths.feed, cause);
     }

@@ -6,9 +6,9 @@ const layout = 1;
 /** The dead-man reads its feed ten times for each change. */
 const lastRead = new Map<string, { readonly line: string; readonly value: unknown }>();
 
-export function replaceTmpfsFile(path: string, value: unknown): void {
+export function replaceTmpfsFile(path: string, value: unknown, draft = `${path}.new`): void {
   const line = checksummedLine(JSON.stringify({ layout, value }));
-  writeFileAtomically(path, `${line}\n`, { sync: "none", createDirectory: false });
+  writeFileAtomically(path, `${line}\n`, { sync: "none", createDirectory: false, draft });
 }
 
 /** Returns the last value written, or undefined if the file is missing, damaged or in another format version. */

@@ -10,7 +10,6 @@ import { boundedLog } from "../src/dead-man/run-dead-man.ts";
 import type { DeadManHeartbeat } from "../src/dead-man-link.ts";
 import { deadManPaths, openDeadManLink } from "../src/file-link.ts";
 import { replaceTmpfsFile } from "../src/tmpfs-file.ts";
-import { WatchdogDevice } from "../src/watchdog/watchdog-device.ts";
 
 const directory = suiteDirectory();
 
@@ -174,44 +173,5 @@ describe("the dead-man's log", () => {
     while (slow.writableLength > 0) proceed();
     expect(written.at(-2)).toMatch(/^warning LOG_DROPPED \d+ lines/);
     expect(written.at(-1)).toBe("last\n");
-  });
-});
-
-describe("the watchdog device", () => {
-  it("is written on each feed, not written when starved, and sent a V when disarmed", () => {
-    const path = join(directory, "watchdog");
-    writeFileSync(path, "");
-    const device = new WatchdogDevice({ path });
-    expect(device.state).toBe("failed");
-    device.feed(0);
-    device.feed(100);
-    expect([device.state, readFileSync(path, "utf8")]).toEqual(["fed", "11"]);
-    device.starve();
-    expect([device.state, readFileSync(path, "utf8")]).toEqual(["stopped", "11"]);
-    device.feed(200);
-    expect(device.state).toBe("fed");
-    device.disarm();
-    expect(readFileSync(path, "utf8")).toBe("111V");
-  });
-
-  it("reports why it cannot be fed, and is retried a second later", () => {
-    const path = join(directory, "late-watchdog");
-    const device = new WatchdogDevice({ path });
-    device.feed(0);
-    expect(device.reason).toContain(path);
-    writeFileSync(path, "");
-    device.feed(500);
-    expect(device.state).toBe("failed");
-    device.feed(1_000);
-    expect([device.state, device.reason]).toEqual(["fed", ""]);
-    device.disarm();
-  });
-
-  it("is absent and does nothing if no path is configured", () => {
-    const device = new WatchdogDevice({ path: undefined });
-    device.feed(0);
-    device.starve();
-    device.disarm();
-    expect([device.state, device.reason]).toEqual(["absent", ""]);
   });
 });

@@ -2,7 +2,6 @@ import { createDeadMan, type FeedGuest } from "@berth/claims";
 import type { FenceDriver, TrackedGuest } from "@berth/drivers/fence-driver";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { DeadManRunner } from "../src/dead-man/dead-man-runner.ts";
-import { WatchdogDevice } from "../src/watchdog/watchdog-device.ts";
 
 test("the dead-man remembers a guest's process until the guest leaves the feed", async () => {
   vi.useFakeTimers();
@@ -37,13 +36,13 @@ test("the dead-man remembers a guest's process until the guest leaves the feed",
       machine: createDeadMan(),
       clock: { now: () => ({ bootMs: performance.now(), monoMs: performance.now() }) },
       driver,
-      watchdog: new WatchdogDevice({ path: undefined }),
+      guard: { publish: () => {}, report: () => ({ watchdog: "absent" }) },
       readFeed: () => ({ ...expired, guests }),
       killTools: () => false,
       writeHeartbeat: () => {},
       log: () => {},
     },
-    { bootId: "b1", guests: [], withoutDisks: [], frozen: [], degraded: [], watchdogTimeoutMs: () => undefined },
+    { bootId: "b1", guests: [], withoutDisks: [], frozen: [], degraded: [] },
   ).start();
   const pollsWith = async (guest: string) => {
     guests = [listed(guest)];
@@ -75,13 +74,13 @@ test("the dead-man seldom repeats its heartbeat, but obeys and reports a shorten
         releaseDisks: async () => "done",
         recordStorage() {},
       } as unknown as FenceDriver,
-      watchdog: new WatchdogDevice({ path: undefined }),
+      guard: { publish: () => {}, report: () => ({ watchdog: "absent" }) },
       readFeed: () => ({ bootId: "b1", killMs: 500, stopMs: 1_000, pollMs: 100, deadline, guests }),
       killTools: () => false,
       writeHeartbeat: (heartbeat) => void expired.push(heartbeat.expired),
       log: () => {},
     },
-    { bootId: "b1", guests: [], withoutDisks: [], frozen: [], degraded: [], watchdogTimeoutMs: () => undefined },
+    { bootId: "b1", guests: [], withoutDisks: [], frozen: [], degraded: [] },
   ).start();
   await vi.advanceTimersByTimeAsync(810);
   deadline = after(0);

@@ -56,6 +56,7 @@ export function promisedGuests(
   const placements = promisedPlacements({ promises, guarded });
   const isolated = isolatedNetworks([...promises, ...guarded]);
   const fence = (rules.fencing?.devices.length ?? 0) > 0 ? "command" : diskFenceOf(rules.diskFence);
+  const hasPowerFence = rules.fencing?.devices.some(({ cuts }) => cuts === "power");
   const timeout = rules.shutdownTimeoutMs !== undefined && { shutdownMs: rules.shutdownTimeoutMs };
   for (const promise of promises) {
     if (promise.kind !== "guest" || promise.action.policy !== "fix") continue;
@@ -68,6 +69,7 @@ export function promisedGuests(
       ...withNetworkAffinity({ ...guest, ...placements.get(promise) }, promise, isolated, resources.recordedXml),
       ...timeout,
       ...(diskFence !== undefined && { diskFence }),
+      ...(diskFence !== undefined && hasPowerFence && { hasPowerFence }),
       ...(rule.mode === "quorum" && resources.acquiresDisks === true && { acquiresDisks: true }),
     });
   }
@@ -99,6 +101,7 @@ function managedGuest(promise: GuestPromise, resources: StartResources): Promise
     classMatch: promise.hostHolds,
     eligible: promise.hostHolds,
     hasNoEarlierCopy: true,
+    isRemote: true,
   };
 }
 
@@ -112,6 +115,7 @@ function promisedGuest(promise: GuestPromise, rule: GuestRule, resources: StartR
     wanted: wantedOf(promise),
     ...(promise.state === "delete" && { isDeleted: true }),
     ...(resources.hasRecordedDisks === true && { hasRecordedDisks: true }),
+    ...(promise.type !== "kvm" && { startsRunning: true }),
     keep: rule.keep,
     ...(rule.onShutdown === "stop" && { staysOff: true as const }),
     placementKey: placementKey(promise.hostClass),

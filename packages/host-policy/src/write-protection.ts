@@ -13,7 +13,7 @@ export function lateWriteStoppers(
   const devices = new Set(coverage.levels(disk).flat());
   const device = scsiReservations ? disk?.location.device : undefined;
   return [
-    ...(watchdog === "" ? [] : ["the watchdog device"]),
+    ...(watchdog === "none" ? [] : [watchdog === "" ? "the watchdog device or `confirm-dead`" : "the watchdog device"]),
     ...[...devices].map(({ name }) => `the fence device ${name}`),
     ...(device !== undefined && isOnScsiUnits(device) ? ["SCSI reservations"] : []),
     ...(diskFence === "none" ? [] : ["disk_fence"]),

@@ -120,8 +120,7 @@ export class FaultInjector {
 
   #adviceOnFreeze(all: boolean): string {
     if (!all) return "its dead-man pauses its guests when the lease expires; then they fail over";
-    if (this.#deps.plan.watchdog === true) return "the watchdog device resets it; then its guests fail over";
-    return "without a watchdog device its guests are not stopped: the overlap is measured, and shown";
+    return "the watchdog device resets it; then its guests fail over";
   }
 
   #thaw(host: SimulatedHost): ControlResponse {

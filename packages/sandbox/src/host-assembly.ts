@@ -2,7 +2,6 @@ import { agentClient } from "@berth/agent/api/client";
 import { AgentWatch } from "./agent-watch.ts";
 import type { Guardian } from "./guardian.ts";
 import type { Role } from "./host-daemons.ts";
-import { profileOf } from "./host-files.ts";
 import { SimulatedHost } from "./simulated-host.ts";
 import { hostPaths, type SimulationPlan } from "./simulation-plan.ts";
 import type { Timeline } from "./timeline.ts";
@@ -23,11 +22,7 @@ export function simulatedHost(plan: SimulationPlan, name: string, deps: HostDepe
     timeline.notice(name, `${role} exited (${how}) and is restarted${last === "" ? "" : `: ${last}`}`);
   };
   const onWatchdog = () => deps.onWatchdog(name);
-  const { watchdogMs } = profileOf(plan);
-  return new SimulatedHost(
-    { guardian, onUnexpectedEnd, onWatchdog },
-    { name, launcher: plan.launcher, places: paths, watchdogMs },
-  );
+  return new SimulatedHost({ guardian, onUnexpectedEnd, onWatchdog }, { name, launcher: plan.launcher, places: paths });
 }
 
 export function agentWatch(host: SimulatedHost, timeline: Timeline): AgentWatch {

@@ -28,11 +28,11 @@ export async function writeHostFiles(plan: SimulationPlan, network: SimulatedNet
 
 /** @throws SandboxError USAGE */
 export function profileOf({ profile, watchdog = false }: Pick<SimulationPlan, "profile" | "watchdog">) {
-  const name = watchdog ? `${profile}-watchdog` : profile;
+  const name = watchdog ? `${profile.replace("-guarded", "")}-watchdog` : profile;
   const found = Object.values(profiles).find((candidate) => candidate.name === name);
   if (found !== undefined) return found;
   throw new SandboxError("USAGE", `there is no profile ${name}`, {
-    remedy: "A watchdog device requires --profile lan.",
+    remedy: "--watchdog requires --profile lan.",
   });
 }
 
@@ -54,7 +54,7 @@ function hostConfig(plan: SimulationPlan, host: string, network: SimulatedNetwor
     mdns: false,
     moves: { port: network.migrationPort(host) },
     http_listen: network.pageAddress(host),
-    ...(plan.watchdog === true ? { watchdog: paths.watchdog } : {}),
+    watchdog: paths.watchdog,
     pass_period: 5,
     shutdown_timeout: 2,
   };

@@ -27,16 +27,13 @@ export class SimulatedHost {
   readonly #daemons: HostDaemons;
   readonly #frozen = new Set<Role>();
   readonly #hypervisor: StateStore;
-  readonly #watchdogMs: number;
   #watchdog: SimulatedWatchdog | undefined;
   #powered = false;
 
-  /** @param init `watchdogMs` is the watchdog device's timeout, or 0 if the host has none */
   constructor(
     deps: HostDependencies,
-    init: { readonly name: string; readonly launcher: string; readonly places: HostPaths; readonly watchdogMs: number },
+    init: { readonly name: string; readonly launcher: string; readonly places: HostPaths },
   ) {
-    this.#watchdogMs = init.watchdogMs;
     this.name = init.name;
     this.places = init.places;
     this.#deps = deps;
@@ -46,7 +43,7 @@ export class SimulatedHost {
       directory: init.places.directory,
       configFile: init.places.configFile,
       // The user's environment would override the host's configuration, which turns discovery off.
-      env: { NODE_NO_WARNINGS: "1", BERTH_MDNS: "" },
+      env: { NODE_NO_WARNINGS: "1", BERTH_MDNS: "", BERTH_WATCHDOG: "" },
       // Ctrl-C must reach only the simulation, which then stops its hosts gracefully.
       detached: true,
       onUnexpectedEnd: (role, how) => this.#restart(role, how),
@@ -72,10 +69,7 @@ export class SimulatedHost {
   async powerOn(): Promise<void> {
     mkdirSync(this.places.runDir, { recursive: true, mode: 0o700 });
     await bootNetworks(this.#hypervisor);
-    if (this.#watchdogMs > 0) {
-      const init = { path: this.places.watchdog, timeoutMs: this.#watchdogMs };
-      this.#watchdog = new SimulatedWatchdog({ ...init, onExpired: this.#deps.onWatchdog });
-    }
+    this.#watchdog = new SimulatedWatchdog({ path: this.places.watchdog, onExpired: this.#deps.onWatchdog });
     this.#powered = true;
     this.#start("dead-man");
     this.#start("agent");

@@ -1,23 +1,24 @@
-/** A named pipe stands in for /dev/watchdog. Its reader resets the host when the dead-man's writes stop. */
+/** A named pipe stands in for /dev/watchdog. Its reader resets the host when the feeds stop. */
 import { spawnSync } from "node:child_process";
-import { constants, openSync } from "node:fs";
-import { Socket } from "node:net";
+import { closeSync, constants, openSync, readSync } from "node:fs";
+import { softdogMs } from "@berth/claims";
 import { SandboxError } from "./sandbox-error.ts";
 
 export interface WatchdogInit {
   readonly path: string;
-  /** Maximum time between writes (W in the timing profile). */
-  readonly timeoutMs: number;
+  /** Maximum time between writes. @default softdog's, which is what a dead-man assumes of a named pipe */
+  readonly timeoutMs?: number;
   readonly onExpired: () => void;
 }
 
-const checkIntervalMs = 50;
+const checkIntervalMs = 20;
 
 /** Like a kernel device, the watchdog is armed by the first write and disarmed by the letter V. */
 export class SimulatedWatchdog {
-  readonly #pipe: Socket;
   readonly #timer: NodeJS.Timeout;
   readonly #init: WatchdogInit;
+  readonly #bytes = Buffer.alloc(65_536);
+  #pipe: number | undefined;
   #fedMs: number | undefined;
 
   /** Creates the named pipe. @throws SandboxError SIMULATION_FAILED */
@@ -28,24 +29,34 @@ export class SimulatedWatchdog {
       const why = made.error?.message ?? made.stderr.trim();
       throw new SandboxError("SIMULATION_FAILED", `cannot create a watchdog device: ${why}`, { cause: made.error });
     }
-    // Open for writing too, or the pipe would report end of file when the first dead-man exits.
-    const fd = openSync(init.path, constants.O_RDWR | constants.O_NONBLOCK);
-    this.#pipe = new Socket({ fd, readable: true, writable: false });
-    this.#pipe.on("data", (bytes) => {
-      this.#fedMs = bytes.includes("V") ? undefined : performance.now();
-    });
-    this.#pipe.on("error", () => {});
+    // Without a writer, a read returns no bytes instead of failing.
+    this.#pipe = openSync(init.path, constants.O_RDONLY | constants.O_NONBLOCK);
     this.#timer = setInterval(() => this.#check(), checkIntervalMs);
   }
 
   close(): void {
     clearInterval(this.#timer);
-    this.#pipe.destroy();
+    if (this.#pipe !== undefined) closeSync(this.#pipe);
+    this.#pipe = undefined;
   }
 
+  /** Reads before it judges, so that a stall of this process resets no host. */
   #check(): void {
-    if (this.#fedMs === undefined || performance.now() - this.#fedMs < this.#init.timeoutMs) return;
+    const { timeoutMs = softdogMs, onExpired } = this.#init;
+    const nowMs = performance.now();
+    const last = this.#lastByte();
+    if (last !== undefined) this.#fedMs = last === "V" ? undefined : performance.now();
+    if (this.#fedMs === undefined || nowMs - this.#fedMs < timeoutMs - 2 * checkIntervalMs) return;
     this.close();
-    this.#init.onExpired();
+    onExpired();
+  }
+
+  #lastByte(): string | undefined {
+    try {
+      const count = readSync(this.#pipe ?? -1, this.#bytes);
+      return count === 0 ? undefined : this.#bytes.toString("latin1", count - 1, count);
+    } catch {
+      return undefined;
+    }
   }
 }

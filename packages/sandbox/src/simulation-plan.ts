@@ -9,7 +9,7 @@ export interface SimulationPlan {
   /** tmpfs directory for the sockets and the dead-man's files. */
   readonly runFolder: string;
   readonly startMs: number;
-  /** Whether each host has a watchdog device, in which case the profile's watchdog variant is used. @default false */
+  /** Whether the profile's variant for slow watchdog devices is used. @default false */
   readonly watchdog?: boolean;
   /** Whether each host has the network `default`, which `berth new` uses. @default false */
   readonly defaultNetwork?: boolean;
@@ -23,7 +23,7 @@ export interface HostPaths {
   readonly policyFile: string;
   readonly runDir: string;
   readonly socketPath: string;
-  /** Path of the watchdog device, if the simulation uses one. */
+  /** Path of the simulated watchdog device. */
   readonly watchdog: string;
 }
 

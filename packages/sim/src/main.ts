@@ -19,7 +19,7 @@ const usage = `usage: npm run sim -- [options]
   --seed N [--hosts H]           run one fleet and print its log
   --seed S --seeds K             run K fleets from seed S; stop at the first violation and print its replay command
   --seed random                  draw the seed, or the first seed, at random and print it
-  --profile P --timing T         fix the profile (fast lan lan-watchdog standard wan) or timing (ordinary adversarial)
+  --profile P --timing T         fix the profile (such as lan-guarded) or the timing (ordinary adversarial)
 ${switches.map(({ flag, adds }) => `  --${flag.padEnd(29)}add ${adds}`).join("\n")}
   --no-OPTION                    with --mixed: never choose that option
   --keep-going                   with --seeds: print each failing seed at once, continue, and list them all at the end

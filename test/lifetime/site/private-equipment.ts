@@ -2,7 +2,7 @@
 import { mkdirSync, rmSync } from "node:fs";
 import { Client, type Exit } from "../../support/fleet/client.ts";
 import { Fleet } from "../../support/fleet/fleet.ts";
-import { type Daemon, type FleetHost, nasPath, watchdogPath } from "../../support/fleet/fleet-host.ts";
+import { type Daemon, type FleetHost, nasPath } from "../../support/fleet/fleet-host.ts";
 import { type Image, listFiles, sizeOf, writesIn } from "../oracle/disks.ts";
 import { hostNames, type Model } from "../oracle/model.ts";
 import { CephPools } from "./ceph-pools.ts";
@@ -30,7 +30,7 @@ export class PrivateEquipment implements Equipment {
     const { model, checkout } = options;
     const shares: Share[] = [];
     const fleet = await Fleet.start({
-      profile: model.layout.settings === "production" ? "lan-watchdog" : "lan",
+      profile: model.layout.settings === "production" ? "lan-watchdog" : "lan-guarded",
       witness: model.layout.third === "witness" ? "h3" : undefined,
       guests: [],
       nas: {},
@@ -160,8 +160,7 @@ class PrivateHost implements Host {
   }
 
   #configure(): void {
-    const watchdog = this.#options.model.layout.settings === "production" ? `watchdog: ${watchdogPath}\n` : "";
     // Private hosts share the machine's uptime, which would decide whether they wait after a boot.
-    this.#host.writeConfig(`volume_dir: ${nasPath}\npower_up_wait: 0\n${watchdog}`);
+    this.#host.writeConfig(`volume_dir: ${nasPath}\npower_up_wait: 0\n`);
   }
 }

@@ -12,7 +12,7 @@ import { makeFleet } from "@berth/fleet/membership/make-fleet";
 import { until } from "../until.ts";
 import { type DiskRecord, makeDisk, readDisk } from "./disk-record.ts";
 import { between, type Cut, Fabric } from "./fabric.ts";
-import { addressOf, FleetHost, type FleetHostParts, watchdogPath } from "./fleet-host.ts";
+import { addressOf, FleetHost, type FleetHostParts } from "./fleet-host.ts";
 import {
   diskPath,
   fleetConfig,
@@ -31,8 +31,10 @@ export interface FleetInit {
   readonly hosts?: number;
   /** The host that only votes. @default none */
   readonly witness?: string | undefined;
-  /** If the profile allows time for a watchdog device, each host gets a simulated one. @default "fast" */
+  /** @default "fast" */
   readonly profile?: ProfileName;
+  /** @default a simulated device if the profile allows time for a reset, and otherwise `none` */
+  readonly watchdog?: FleetHostParts["watchdog"];
   readonly guests: readonly GuestPromise[];
   /** Guests that a later policy will promise. The recorder needs their names in advance. @default none */
   readonly later?: readonly string[];
@@ -101,7 +103,7 @@ export class Fleet {
         qemuSettings,
         checkout: init.checkout,
         nas: init.nas,
-        watchdogMs: profile.watchdogMs,
+        watchdog: init.watchdog ?? (profile.watchdogMs > 0 ? "simulated" : "none"),
       });
     });
     const fleet = new Fleet({ folder, fabric, recorder, profile, hosts }, init);
@@ -126,10 +128,9 @@ export class Fleet {
     await makeFleet(plans, { fleet: "e2e", profile: this.profile });
     mkdirSync(this.storage);
     this.#makeDisks();
-    const watchdog = this.profile.watchdogMs > 0 ? [`watchdog: ${watchdogPath}`] : [];
     for (const host of this.hosts) {
       host.writePolicy(fleetPolicy(this.#guests, [], this.storage));
-      host.writeConfig(fleetConfig([...watchdog, ...(init.config ?? [])]));
+      host.writeConfig(fleetConfig(init.config ?? []));
       host.setHook(init.hook ?? true);
     }
     init.prepare?.(this.hosts);

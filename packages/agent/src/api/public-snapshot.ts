@@ -57,6 +57,7 @@ const rules: { readonly [Name in Field]-?: Rule<Name> } = {
   recordOf: "shown",
   protectionOf: "shown",
   needsConfirmation: "shown",
+  canPowerOff: "shown",
   stateDisk: "shown",
   failedPromises: "shown",
   unknownGuests: "shown",

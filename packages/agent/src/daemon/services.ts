@@ -4,7 +4,6 @@ import { EventEmitter } from "node:events";
 import { join } from "node:path";
 import type { Host } from "@berth/claims";
 import type { DeadManLink } from "@berth/dead-man/dead-man-link";
-import { deadManPaths } from "@berth/dead-man/file-link";
 import type { StandbyLink } from "@berth/dead-man/standby/standby-link";
 import type { HypervisorOpener } from "@berth/drivers/driver-table";
 import type { RecordStore } from "@berth/fleet/store/record-store";
@@ -211,7 +210,7 @@ function withState(resources: Resources) {
   const { home, key, agent } = resources;
   const leaseWorker = new LeaseWorker(
     { fleet: home.fleet, self: home.self, signer: key.signer },
-    deadManPaths(agent.runDir).lease,
+    agent.runDir,
     agent.standby,
   );
   return { ...base, leaseWorker, protocol: new ProtocolLoop({ ...base, extender: leaseWorker }) };
@@ -329,6 +328,7 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
   events.on("protocol-note", (note) => {
     eventLog.write(note);
     moves.onProtocolEvent(note);
+    if (note.code === "CLAIMED") services.health.awaitArming();
     // A deleted guest can be undefined only after its release.
     if (note.code === "RELEASED" && policy.promises.get(note.guest ?? "")?.state === "delete") reconciler.request();
   });

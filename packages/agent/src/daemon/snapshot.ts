@@ -61,6 +61,7 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     storedOrders: services.operations.storedOrders.waiting,
     recordOf: (guest) => services.startCheck.recordOf(guest),
     protectionOf: (guest) => services.fencing.describe(guest),
+    canPowerOff: (host) => services.fencing.canPowerOff(host),
     needsConfirmation: (guest, from) => services.fencing.needsOperator(guest, from),
     books: () => ownership.placement(),
     ...(space && { stateDisk: space }),

@@ -3,7 +3,6 @@ import {
   type ActionOutcome,
   eitherPassed,
   type GuestId,
-  type HostId,
   holderRemainingMs,
   type LockedDisk,
   type StartAwaits,
@@ -16,6 +15,7 @@ import type { Step } from "@berth/planner";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { HostClock } from "@berth/runtime/clock/host-clock";
 import { LoopBackpressure } from "@berth/runtime/process/loop-backpressure";
+import type { FenceTarget } from "@berth/storage";
 import { classifyDisk, DiskAccessError, diskHost } from "@berth/storage";
 import { ActionLimiter, type LaneName, laneSlots } from "./action-limiter.ts";
 import { withDeadline } from "./deadline.ts";
@@ -49,7 +49,7 @@ export interface ActionDependencies {
   readonly stateOf: (guest: GuestId) => string | undefined;
   readonly shutdownTimeoutMs: number | undefined;
   /** Resolves with a description of how the host was fenced off from the guest's disks. */
-  readonly fenceDisk: (target: { readonly host: HostId; readonly inc: number }, guest: GuestId) => Promise<string>;
+  readonly fenceDisk: (target: FenceTarget, guest: GuestId) => Promise<string>;
   readonly laneSlots?: Readonly<Record<LaneName, number>>;
   /** How many guests may start at once while the CPUs are idle. @default the slots of the lane */
   readonly startsMax?: number;
@@ -115,7 +115,7 @@ export class ActionExecutor {
 
   #fence(action: Extract<Action, { kind: "fence-disk" }>): Promise<string> {
     return this.#lanes.run(laneOf(action), () =>
-      this.#deps.fenceDisk({ host: action.host, inc: action.inc }, action.guest),
+      this.#deps.fenceDisk({ host: action.host, inc: action.inc, needsPowerOff: action.needsPowerOff }, action.guest),
     );
   }
 

@@ -85,6 +85,8 @@ export interface AgentSnapshot extends SnapshotReports {
   readonly protectionOf?: (guest: string) => readonly string[];
   /** Whether `disk_fence` makes a failover of the guest from a host wait for `confirm-dead`. */
   readonly needsConfirmation?: (guest: string, from: string) => boolean;
+  /** Whether a fence device can switch the host off. */
+  readonly canPowerOff?: (host: string) => boolean;
   /** Space on the disk that holds Berth's state. `problem` is set, with a remedy, if space is low. */
   readonly stateDisk?: { readonly freeBytes: number; readonly totalBytes: number; readonly problem?: string };
 }

@@ -91,7 +91,7 @@ function lateWritesOf(
   if (isExclusive && hasLocks(disk)) return { lateWrites: "locked" };
   // Ignore the watchdog device, which is fed while the host has its lease. Ignore reservations for a shareable disk,
   // which is not acquired.
-  const settings = { ...host.settings, watchdog: "", ...(!isExclusive && { scsiReservations: false }) };
+  const settings = { ...host.settings, watchdog: "none", ...(!isExclusive && { scsiReservations: false }) };
   const stoppers = lateWriteStoppers(disk, settings, new FenceCoverage(fencingOf(host), host.self, host));
   return { lateWrites: stoppers.length > 0 ? "fenced" : "possible", ...(isSeverable && { isSeverable }) };
 }

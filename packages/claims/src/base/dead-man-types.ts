@@ -1,3 +1,4 @@
+import type { StopVerdict } from "./guard.ts";
 import type { DeadManFeed, LogEvent } from "./ready.ts";
 import type { GuestId, ProcessIdentity } from "./types.ts";
 
@@ -91,8 +92,8 @@ export type DeadManAction =
 /** One batch of the dead-man's output, to be executed in order. */
 export interface DeadManReady {
   readonly act: readonly DeadManAction[];
-  /** Whether to feed the watchdog device now (and to write the heartbeat that the agent reads). */
-  readonly feedWatchdog: boolean;
+  /** Present while the lease is expired and everything is stopped. The watchdog device is then still fed. */
+  readonly verdict: StopVerdict | undefined;
   readonly notes: readonly LogEvent[];
   /** When the next poll is due (boot time). */
   readonly nextWakeMs: number;

@@ -11,6 +11,7 @@ import type { DurableRecord } from "../formats/records.ts";
 import type { DiskRelease, DiskRequest } from "./disk-request.ts";
 import type { FleetAge } from "./epochs.ts";
 import type { ExtenderReport } from "./extender-types.ts";
+import type { Guard } from "./guard.ts";
 import type { JobPauseEvent } from "./job-types.ts";
 import type { ArrivalEvent, DrainTerms } from "./move-state.ts";
 import type { Action, DeadManFeed } from "./ready.ts";
@@ -257,7 +258,10 @@ export type HostEvent =
   /** The dead-man's heartbeat was read. Without a recent heartbeat no guest is started or resumed. */
   | {
       readonly kind: "dead-man-alive";
-      readonly watchdog: boolean;
+      /** What this host's claims are to state. @default nothing */
+      readonly guard?: Guard;
+      /** The watchdog device is open, and is fed for the dead-man's list. @default false */
+      readonly isArmed?: boolean;
       /** When the dead-man last had to stop guests (boot time); absent if it does not report that. */
       readonly stoppedMs?: number;
       /** The guests that the dead-man has frozen. @default none */

@@ -93,6 +93,8 @@ export type ReasonCode =
   | "RESOURCE_TAKEN"
   /** This host's readiness check objects to the start, as when it lacks the data. */
   | "START_OBSTACLE"
+  /** The owner is silent, and its claim states that nothing would reset it. */
+  | "OWNER_UNGUARDED"
   | "START_FAILED"
   | "MEMORY_SHORT";
 
@@ -118,8 +120,9 @@ export type GuestPhase =
  * - `hold`, `extension`: the host has a lease although it may be silent.
  * - `grant`: the host's lease is valid, or is not yet known to have expired.
  * - `unfenced`: the lease has expired, so the process is paused. It continues if the host renews before it is fenced.
+ * - `unguarded`: the lease has expired, but nothing proves that the host has stopped the process.
  */
-export type RunReason = "pin" | "unconfined" | "hold" | "extension" | "grant" | "unfenced";
+export type RunReason = "pin" | "unconfined" | "unguarded" | "hold" | "extension" | "grant" | "unfenced";
 
 /** Another machine on which a guest's process may exist, as `mayStillRun` decides. */
 export interface RemoteProcess {

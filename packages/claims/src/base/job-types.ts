@@ -1,10 +1,13 @@
 /** What the ownership protocol knows about jobs, which `@berth/records` runs (protocol, step 25). */
+import type { Guard } from "./guard.ts";
 import type { GuestId, HostId } from "./types.ts";
 
 /** Names one agent run of a host. Jobs store and send it, so its field names are fixed. */
 export interface AgentRunId {
   readonly inc: number;
   readonly life: number;
+  /** In a job: what guarded the host when the turn began. */
+  readonly guard?: Guard | undefined;
 }
 
 /** Names a stretch of time during which this host has held its lease without a gap. */

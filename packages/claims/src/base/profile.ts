@@ -27,10 +27,14 @@ function profile(
   return { name, renewMs, fenceMs, killMs, stopMs, watchdogMs, rho, pollMs, clockResolutionMs };
 }
 
-/** `lan` is the default. Losing a lease only pauses the guests, so the lease can be short. */
+/**
+ * `lan-guarded` is the default: its K + W is softdog's timeout. Losing a lease only pauses the guests, so the lease can
+ * be short.
+ */
 export const profiles = {
   fast: profile("fast", 350, 1_600, 500, 1_000, 0),
   lan: profile("lan", 1_000, 4_000, 500, 1_000, 0),
+  "lan-guarded": profile("lan-guarded", 1_000, 4_000, 500, 1_000, 2_000),
   "lan-watchdog": profile("lan-watchdog", 1_000, 4_000, 500, 1_000, 5_000),
   standard: profile("standard", 2_000, 10_000, 1_500, 3_000, 5_000),
   wan: profile("wan", 3_000, 30_000, 1_500, 5_000, 10_000),
@@ -69,7 +73,7 @@ export function checkProfile(p: Profile, grant: number = grantMs(p)): readonly P
   if (p.rho < 0 || p.rho >= 0.1) fault("PROFILE_RHO", "The clock rate error rho must be at least 0 and below 0.1.");
   if (p.renewMs * 2 > p.fenceMs)
     fault("PROFILE_RENEW_TOO_SLOW", "T_fence must cover two renewals, or one lost message pauses every guest.");
-  if (p.killMs > p.stopMs) fault("PROFILE_KILL_AFTER_STOP", "K1 (kill) must not be later than K (watchdog stop).");
+  if (p.killMs > p.stopMs) fault("PROFILE_KILL_AFTER_STOP", "K1 (kill) must not be later than K (stop).");
   if (p.pollMs > p.killMs) fault("PROFILE_POLL_TOO_SLOW", "The dead-man must poll at least once before K1.");
   if (faults.every((f) => f.code !== "PROFILE_RHO") && grant < grantMs(p))
     fault("PROFILE_GRANT_TOO_SHORT", `D_A must be at least ${grantMs(p)} ms for these times, not ${grant} ms.`);

@@ -40,8 +40,8 @@ export type Action = {
   /** Asks the guest to shut down. The state machine follows with `destroy` if it does not. */
   | { readonly kind: "shutdown" }
   | { readonly kind: "destroy" }
-  /** Runs the configured disk fence command to cut `host` off from the guest's disks. */
-  | { readonly kind: "fence-disk"; readonly host: HostId; readonly inc: number }
+  /** Cuts `host` off from the guest's disks. With `needsPowerOff`, only switching that host off counts. */
+  | { readonly kind: "fence-disk"; readonly host: HostId; readonly inc: number; readonly needsPowerOff?: true }
   | { readonly kind: "clear-autostart" }
   /**
    * Gets a ticket from `to` and live-migrates the guest there, to arrive paused. The outcome is `done` only if the
@@ -76,13 +76,17 @@ export interface DeadManFeed {
   /** The incarnation that holds the lease. Releases up to 0.2.0+500fbbe do not write it. */
   readonly inc?: number;
   readonly deadline: Deadline;
+  /** While the incarnation has had no lease: when (boot time) the last lease of this boot ended. */
+  readonly endedMs?: number;
   readonly killMs: number;
   readonly stopMs: number;
+  /** W. Release 0.5.0 does not write it. */
+  readonly watchdogMs?: number;
   readonly pollMs: number;
   readonly guests: readonly FeedGuest[];
 }
 
-export type DeadManTimes = Pick<DeadManFeed, "killMs" | "stopMs" | "pollMs">;
+export type DeadManTimes = Pick<DeadManFeed, "killMs" | "stopMs" | "watchdogMs" | "pollMs">;
 
 /** An entry for the log, `berth events` and alarms. `code` is stable; `text` may change. */
 export interface LogEvent {

@@ -68,3 +68,8 @@ export function clocksUsable(first: Now, second: Now, toleranceMs = 20): boolean
   const mono = second.monoMs - first.monoMs;
   return boot >= 0 && mono >= 0 && Math.abs(boot - mono) <= toleranceMs && second.bootMs + toleranceMs >= second.monoMs;
 }
+
+/** The shorter of the two clocks' readings, for a wait that must not end early. */
+export function voterElapsedMs(since: Now, now: Now): number {
+  return Math.min(now.bootMs - since.bootMs, now.monoMs - since.monoMs);
+}

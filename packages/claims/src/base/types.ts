@@ -63,9 +63,9 @@ export interface Profile {
   readonly fenceMs: number;
   /** K1: time from the deadline until a guest that is not confirmed stopped is frozen or killed. */
   readonly killMs: number;
-  /** K: time from the deadline until the dead-man stops feeding the watchdog. */
+  /** K: time from the deadline until the dead-man has stopped every guest that it can stop. */
   readonly stopMs: number;
-  /** W: how long the watchdog device needs to reset the host; 0 without one. */
+  /** W: the further time that D_A allows for the watchdog device to reset the host. */
   readonly watchdogMs: number;
   /** Largest relative clock rate error that is assumed. */
   readonly rho: number;
@@ -186,6 +186,12 @@ export interface PromisedGuest {
    * @default no disk fencing
    */
   readonly diskFence?: "command" | "confirmed";
+  /** A fence device can switch hosts off, so the guest may leave an unguarded owner without an operator. */
+  readonly hasPowerFence?: true;
+  /** The guest runs outside the fleet's hosts, so no reset stops it. */
+  readonly isRemote?: true;
+  /** The hypervisor cannot start the guest paused. */
+  readonly startsRunning?: true;
   /** The start may have to take disks from former owners, so the claim names them even without `diskFence`. */
   readonly acquiresDisks?: true;
   /** How long the guest may take to shut down before it is destroyed. @default see `shutdown-time.ts` */

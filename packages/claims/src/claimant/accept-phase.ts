@@ -15,6 +15,9 @@ import { allUnfenced } from "./unfenced.ts";
 
 export const tooManyUnfenced = "too many previous owners are not yet fenced from its disks";
 
+/** Retry interval for a claim whose owner is unguarded. */
+const unguardedRetryMs = 5_000;
+
 export function fenceFirst(
   claimant: Claiming,
   attempt: Attempt,
@@ -24,8 +27,9 @@ export function fenceFirst(
   now: Now,
 ): void {
   const { fences } = claimant;
-  if (fences.isFenced(owner, current.inc)) {
-    accept(claimant, attempt, proposal, now);
+  // An unguarded owner is not even fenced, so that its guests resume with their memory if it returns.
+  if (fences.isFenced(owner, current.inc) || !Number.isFinite(handoverWaitMs(claimant, proposal, now))) {
+    acceptAfterReset(claimant, attempt, proposal, now);
     return;
   }
   const { startupBarrier } = claimant.deps;
@@ -51,6 +55,22 @@ export function fenceFirst(
     fences.ask(owner, current.inc, now);
   }
   proposal.phase = "fencing";
+}
+
+/** Continues with a fenced owner's register once that host has been reset too (protocol, step 27). */
+export function acceptAfterReset(claimant: Claiming, attempt: Attempt, proposal: Proposal, now: Now): void {
+  const waitMs = handoverWaitMs(claimant, proposal, now);
+  if (waitMs === 0) {
+    accept(claimant, attempt, proposal, now);
+    return;
+  }
+  const retryAtMs = now.bootMs + (Number.isFinite(waitMs) ? Math.ceil(waitMs) : unguardedRetryMs);
+  claimant.finish(attempt, proposal, { kind: "elsewhere", value: proposal.best?.value, retryAtMs });
+}
+
+function handoverWaitMs({ deps }: Claiming, { guest, intent, best, holderClaim }: Proposal, now: Now): number {
+  const claim = holderClaim ?? best?.value;
+  return claim === undefined ? 0 : deps.handoverWaitMs("leader" in intent ? intent.leader : guest, claim, now);
 }
 
 /**

@@ -1,3 +1,4 @@
+import type { Guard } from "../base/guard.ts";
 import type { Membership } from "../base/membership.ts";
 import type { Outbox } from "../base/outbox.ts";
 import type { Random } from "../base/random.ts";
@@ -45,4 +46,8 @@ export interface ClaimantDependencies {
   readonly advertisedInc: (host: HostId) => number;
   /** Whether former owners must be cut off from the guest's disks before this host starts it. */
   readonly fencesDisks: (guest: GuestId) => boolean;
+  /** What this host's claim of the guest is to state. */
+  readonly guardOf: (guest: GuestId) => Guard | undefined;
+  /** How long `guest` must still wait for the reset of the owner of `claim`, once that is fenced; may be infinite. */
+  readonly handoverWaitMs: (guest: GuestId, claim: RegisterValue, now: Now) => number;
 }

@@ -3,9 +3,10 @@
  * acknowledged is permanent and is cached, so further guests of the same host need no round.
  */
 
+import type { Guard } from "../base/guard.ts";
 import { majority } from "../base/quorum.ts";
-import type { Now } from "../base/time.ts";
-import type { HostId, VoterId } from "../base/types.ts";
+import { type Now, voterElapsedMs } from "../base/time.ts";
+import type { HostId, Profile, VoterId } from "../base/types.ts";
 import type { Fence, FenceReply } from "../formats/messages.ts";
 import type { ClaimantDependencies } from "./dependencies.ts";
 
@@ -18,6 +19,13 @@ interface Round {
   readonly confirmedBy: string | undefined;
   sentMs: number;
   readonly askedMs: number;
+}
+
+/** When this host saw a majority acknowledge a fence, and the profile whose D_A had passed by then. */
+interface SeenFence {
+  readonly inc: number;
+  readonly seen: Now;
+  readonly profile: Profile;
 }
 
 /** How long `confirm-dead` is resent to unresponsive voters. After that, the host may have been switched on again. */
@@ -34,7 +42,7 @@ export type FenceStatus =
 export class Fences {
   readonly #deps: ClaimantDependencies;
   readonly #rounds = new Map<string, Round>();
-  readonly #fenced = new Map<HostId, number>();
+  readonly #fenced = new Map<HostId, SeenFence>();
 
   constructor(deps: ClaimantDependencies) {
     this.#deps = deps;
@@ -42,7 +50,15 @@ export class Fences {
 
   /** Whether this host has seen a majority fence the incarnation. */
   isFenced(host: HostId, inc: number): boolean {
-    return (this.#fenced.get(host) ?? 0) >= inc;
+    return (this.#fenced.get(host)?.inc ?? 0) >= inc;
+  }
+
+  /** Returns how long the incarnation's reset may still take, counted from its fence, or else from now. */
+  resetWaitMs(host: HostId, inc: number, guard: Guard | undefined, now: Now): number {
+    const { rules, membership } = this.#deps;
+    const fence = this.#fenced.get(host);
+    if (fence === undefined || fence.inc < inc) return rules.guard.waitMs(guard, membership.config.profile);
+    return Math.max(0, rules.guard.waitMs(guard, fence.profile) - voterElapsedMs(fence.seen, now));
   }
 
   isAsked(host: HostId, inc: number): boolean {
@@ -156,7 +172,8 @@ export class Fences {
     const voters = membership.voterIds;
     if (rules.isQuorum(voters, round.acks)) {
       this.#rounds.delete(key(reply.host, reply.inc));
-      this.#fenced.set(reply.host, Math.max(this.#fenced.get(reply.host) ?? 0, reply.inc));
+      if (!this.isFenced(reply.host, reply.inc))
+        this.#fenced.set(reply.host, { inc: reply.inc, seen: now, profile: membership.config.profile });
       return { kind: "fenced" };
     }
     if (round.live.size <= voters.length - majority(voters.length)) return { kind: "open" };

@@ -1,6 +1,6 @@
 import type { Now } from "../base/time.ts";
 import type { FenceReply } from "../formats/messages.ts";
-import { accept } from "./accept-phase.ts";
+import { acceptAfterReset } from "./accept-phase.ts";
 import type { Claiming } from "./claiming.ts";
 import type { FenceStatus } from "./fences.ts";
 
@@ -13,7 +13,7 @@ export function onFenceStatus(claimant: Claiming, reply: FenceReply, status: Fen
     for (const proposal of [...attempt.proposals.values()]) {
       const owner = proposal.best?.value;
       if (proposal.phase !== "fencing" || owner?.owner !== reply.host || owner.inc !== reply.inc) continue;
-      if (status.kind === "fenced") accept(claimant, attempt, proposal, now);
+      if (status.kind === "fenced") acceptAfterReset(claimant, attempt, proposal, now);
       else if (proposal.intent.kind === "release" || proposal.intent.kind === "refresh")
         claimant.finish(attempt, proposal, { kind: "failed", retryAtMs: status.retryAtMs, reason: unfenced });
       else claimant.finish(attempt, proposal, { kind: "elsewhere", value: owner, retryAtMs: status.retryAtMs });

@@ -130,8 +130,8 @@ function decideClaim(
     return;
   }
   const unfenced = claimant.deps.fencesDisks(proposal.guest)
-    ? unfencedAfter(current, self, rules.remembersUnfenced())
-    : [];
+    ? unfencedAfter(current, self, rules)
+    : (current?.run.unfenced ?? []).filter(({ host, needsPowerOff }) => needsPowerOff && host !== self);
   if (unfenced === undefined) {
     claimant.fail(attempt, proposal, tooManyUnfenced, now);
     return;
@@ -152,6 +152,7 @@ function decideClaim(
       unfenced,
       version,
       pin: pins.isOwn(current) ? pins.own : undefined,
+      guard: claimant.deps.guardOf(proposal.guest),
     },
   };
   if (current === undefined || current.owner === null || !rules.needsFence(current, self, holder.identity.inc)) {
@@ -167,8 +168,9 @@ function decideClaim(
  * finds a value at a minority writes it to a majority. Otherwise two hosts whose claims reached one voter each would
  * defer to each other forever.
  */
-function decideRefresh(claimant: Claiming, attempt: Attempt, proposal: Proposal, run: Run | undefined, now: Now): void {
-  const { self, holder, pins } = claimant.deps;
+function decideRefresh(claimant: Claiming, attempt: Attempt, proposal: Proposal, own: Run | undefined, now: Now): void {
+  const { self, holder, pins, guardOf } = claimant.deps;
+  const run = own && { ...own, guard: guardOf(proposal.guest) };
   const current = proposal.best?.value;
   // The pin has kept all other machines away, so the same run continues under this incarnation.
   if (

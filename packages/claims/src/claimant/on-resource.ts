@@ -85,7 +85,7 @@ function decideResource(
   if ("leader" in waiting.intent && needsFormerOwners(claimant, waiting.intent.leader))
     waiting.inheritedUnfenced = isFree
       ? (found?.owner === null ? found.run : noRun).unfenced
-      : unfencedAfter(found, self, rules.remembersUnfenced());
+      : unfencedAfter(found, self, rules);
   if (isFree) {
     accept(claimant, attempt, waiting, now);
     return;
@@ -94,6 +94,7 @@ function decideResource(
   const isFenced = claimant.fences.isFenced(held.owner, held.inc);
   const isGone = isFenced || (!isOwn && Number.isFinite(fenceableFromMs(claimant, waiting, held.owner, held.inc)));
   if (!isPinned(claimant, held.heldBy, found, now) && isGone) {
+    waiting.holderClaim = found;
     fenceFirst(claimant, attempt, waiting, held.owner, held, now);
     return;
   }

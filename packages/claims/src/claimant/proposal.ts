@@ -88,6 +88,8 @@ export interface Proposal {
   inheritedUnfenced: readonly Unfenced[] | undefined;
   /** For a UUID that a guest of another name has held: the state record that this guest's register names. */
   inheritedVersion: StateVersion | undefined;
+  /** For a resource that another guest holds: that guest's claim, which states its host's guard. */
+  holderClaim?: RegisterValue | undefined;
   /** For a refresh with a disk request: the disk's register, if another guest holds it. */
   diskHolder?: RegisterValue | undefined;
 }

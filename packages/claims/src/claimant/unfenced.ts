@@ -7,6 +7,7 @@
 import type { HostId } from "../base/types.ts";
 import type { RegisterValue } from "../formats/registers.ts";
 import { encodeRunId, noRun, type Unfenced } from "../formats/run-id.ts";
+import type { Rules } from "../rules/rules.ts";
 
 /** Limits the encoded list, because a reply carries {@link guestsPerMessage} guests. One host is always allowed. */
 const lengthMax = 256;
@@ -14,17 +15,17 @@ const lengthMax = 256;
 /**
  * Returns the hosts left to fence after a failover: the previous owner, and the hosts that it had not fenced. Undefined
  * if they do not fit into one claim.
- * @param remembers false only in a mutant
  */
 export function unfencedAfter(
   current: RegisterValue | undefined,
   self: HostId,
-  remembers: boolean,
+  rules: Rules,
 ): readonly Unfenced[] | undefined {
   if (current === undefined) return [];
-  const owner = current.owner === null ? [] : [{ host: current.owner, inc: current.inc }];
+  const power = rules.guard.needsPowerOff(current.run.guard) && { needsPowerOff: true as const };
+  const owner = current.owner === null ? [] : [{ host: current.owner, inc: current.inc, ...power }];
   const isGone = ({ host }: Unfenced) => host !== self && host !== current.owner;
-  const before = remembers ? current.run.unfenced : [];
+  const before = rules.remembersUnfenced() ? current.run.unfenced : [];
   return ifWithinLimit([...before.filter(isGone), ...owner.filter(({ host }) => host !== self)]);
 }
 
@@ -32,7 +33,7 @@ export function unfencedAfter(
 export function allUnfenced(lists: readonly (readonly Unfenced[] | undefined)[]): readonly Unfenced[] | undefined {
   const hosts = new Map<HostId, Unfenced>();
   for (const entry of lists.flatMap((list) => list ?? []))
-    if ((hosts.get(entry.host)?.inc ?? 0) < entry.inc) hosts.set(entry.host, entry);
+    if ((hosts.get(entry.host)?.inc ?? 0) < entry.inc + (entry.needsPowerOff ? 1 : 0)) hosts.set(entry.host, entry);
   return lists.includes(undefined) ? undefined : ifWithinLimit([...hosts.values()]);
 }
 

@@ -4,9 +4,9 @@
  * It does not depend on the agent. The agent advances the deadline with every renewal; if the agent is stopped, killed,
  * busy or partitioned, the deadline passes. Every protected guest is then suspended (+0). If the suspend does not
  * return, requests are hung at the storage, and the guest's connections are destroyed (+0.25 s). A suspended guest
- * releases its disks. A guest that has not completed these steps is frozen, or else killed (+K1). If anything may still
- * execute or write, the watchdog device is no longer fed and the host resets (+K). The dead-man relies only on its own
- * observations.
+ * releases its disks. A guest that has not completed these steps is frozen, or else killed (+K1). The watchdog device
+ * resets the host unless the dead-man gives its verdict that nothing can execute or write (protocol, step 27). The
+ * dead-man relies only on its own observations.
  */
 
 import type {
@@ -19,6 +19,7 @@ import type {
   FrozenGuest,
   FrozenState,
 } from "../base/dead-man-types.ts";
+import { permitOf, type StopVerdict } from "../base/guard.ts";
 import type { DeadManFeed, FeedGuest, LogEvent } from "../base/ready.ts";
 import { holderRemainingMs, type Now } from "../base/time.ts";
 import type { GuestId, ProcessIdentity } from "../base/types.ts";
@@ -44,7 +45,9 @@ export class DeadMan {
   #undoneResumes: readonly GuestId[] = [];
   #expired = false;
   #expiredMs = 0;
-  #feedWatchdog = true;
+  #verdict: StopVerdict | undefined;
+  #unstopped = 0;
+  #isOverdue = false;
   /** Since when (boot time) a job's tool has survived its kill. */
   #toolsLeftMs: number | undefined;
   #nextWakeMs = 0;
@@ -77,6 +80,7 @@ export class DeadMan {
         return;
       case "tools-killed":
         this.#toolsLeftMs = event.isAnyLeft ? (this.#toolsLeftMs ?? now.bootMs) : undefined;
+        if (event.isAnyLeft && this.#verdict !== undefined) this.#reviewVerdict(now);
         return;
       case "freezing":
         this.#onFreezing(event.guest, event.process, now);
@@ -107,7 +111,7 @@ export class DeadMan {
   takeReady(): DeadManReady {
     const ready = {
       act: this.#actions,
-      feedWatchdog: this.#feedWatchdog,
+      verdict: this.#verdict,
       notes: this.#logEvents,
       nextWakeMs: this.#nextWakeMs,
     };
@@ -126,13 +130,17 @@ export class DeadMan {
     this.#nextWakeMs = now.bootMs + pollMs;
     const expired = this.#hasExpired(now);
     if (expired !== this.#expired) this.#setExpired(expired);
+    // A whole lease can pass between two polls of a stalled dead-man, and the agent may have resumed guests under it.
+    else if (expired && this.#feed !== undefined && permitOf(this.#feed).leaseEndMs > this.#expiredMs)
+      this.#watched.clear();
     if (expired) this.#expiredMs = now.bootMs;
     else if (now.bootMs - this.#expiredMs > undoneResumeMs) this.#undoneResumes = [];
     for (const { guest, process, nextInspectionMs } of this.#frozen.values())
       if (now.bootMs >= nextInspectionMs) this.#actions.push({ kind: "inspect", guest, process });
     if (this.#rules.jobs.killsTools(expired)) this.#actions.push({ kind: "kill-tools" });
     if (!expired) {
-      this.#feedWatchdog = true;
+      this.#verdict = undefined;
+      this.#isOverdue = false;
       for (const { guest, surrender } of this.#listed())
         if (surrender && !this.#frozen.has(guest)) this.#actions.push({ kind: "freeze", guest });
       return;
@@ -193,12 +201,18 @@ export class DeadMan {
       this.#nextWakeMs = Math.min(this.#nextWakeMs, now.bootMs + next - late);
     }
     const isToolStuck = now.bootMs - (this.#toolsLeftMs ?? now.bootMs) >= stopMs;
-    const feed = this.#rules.feedsWatchdog(unstopped + Number(isToolStuck), pastStop || isToolStuck);
     const stuck = pastStop ? `${unstopped} guests` : "the tools of a job";
-    if (!feed && this.#feedWatchdog)
+    if ((pastStop || isToolStuck) && !this.#isOverdue)
       this.#log("alarm", "WATCHDOG_STOPPED", `${stuck} cannot be stopped; the host must reset`);
-    this.#feedWatchdog = feed;
+    this.#isOverdue = pastStop || isToolStuck;
+    this.#unstopped = unstopped;
+    this.#reviewVerdict(now);
     if (unstopped > 0 || now.bootMs >= this.#nextObserveMs) this.#requestObservation(now);
+  }
+
+  #reviewVerdict(now: Now): void {
+    const isGiven = this.#rules.guard.givesVerdict(this.#unstopped + (this.#toolsLeftMs === undefined ? 0 : 1));
+    this.#verdict = isGiven ? { coversMs: now.bootMs, untilMs: Number.POSITIVE_INFINITY } : undefined;
   }
 
   /** Issues the next action for one guest. @returns whether the guest is stopped */

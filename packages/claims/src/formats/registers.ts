@@ -25,9 +25,9 @@ export function encodeRegister(value: RegisterValue): ClaimValue {
   return { owner, inc, epoch, runId, ...(next !== undefined && { next }) };
 }
 
-/** Returns the part of a claim that hosts remember and advertise: who has the guest, under which run and pin. */
-export function bareClaim({ owner, inc, epoch, run: { name, note, pin }, next }: RegisterValue): RegisterValue {
-  return { owner, inc, epoch, run: { ...noRun, name, note, pin }, ...(next !== undefined && { next }) };
+/** Returns the part of a claim that hosts remember and advertise: the owner, its run, its pin and its guard. */
+export function bareClaim({ owner, inc, epoch, run: { name, note, pin, guard }, next }: RegisterValue): RegisterValue {
+  return { owner, inc, epoch, run: { ...noRun, name, note, pin, guard }, ...(next !== undefined && { next }) };
 }
 
 export interface OwnedClaim extends Omit<StoredClaim, "runId"> {

@@ -3,6 +3,7 @@
  * so everything that was added to these values since travels inside this string.
  */
 
+import type { Guard } from "../base/guard.ts";
 import type { StateVersion } from "../base/state-version.ts";
 import type { GuestId, HostId } from "../base/types.ts";
 import { hashText } from "../placement/rendezvous.ts";
@@ -12,6 +13,8 @@ import type { StopOrder } from "./hold-messages.ts";
 export interface Unfenced {
   readonly host: HostId;
   readonly inc: number;
+  /** The host was unguarded, so it may still execute the guest. */
+  readonly needsPowerOff?: true;
 }
 
 /** What a guest's owner writes about its run, or in a release about the next one. */
@@ -25,6 +28,7 @@ export interface Run {
   readonly version?: StateVersion | undefined;
   /** The machine to which the claim is pinned. A pin of another version equals that of no machine, and so holds. */
   readonly pin?: string | undefined;
+  readonly guard?: Guard | undefined;
 }
 
 export const noRun: Run = { name: "", unfenced: [] };
@@ -83,6 +87,22 @@ const parts: readonly Part[] = [
     pattern: /^=(.*?)(@0)?$/s,
     decode: ([, pin], { run }) => ({ run: { ...run, pin } }),
     encode: ({ run: { pin } }) => (pin === undefined ? [] : [`=${pin}@0`]),
+  },
+  {
+    // A guard of another version counts as none, because this release cannot tell how long to wait for it.
+    pattern: /^~guard-(?:1\.(\d+)|.*)@0$/s,
+    decode: ([, ms], { run }) => ({ run: { ...run, guard: ms === undefined ? "unguarded" : Number(ms) } }),
+    encode: ({ run: { guard } }) => (guard === undefined ? [] : [`~guard-1.${guard}@0`]),
+  },
+  {
+    pattern: /^~power-1\.(.*)@0$/s,
+    decode: ([, host], { run }) => ({
+      run: {
+        ...run,
+        unfenced: run.unfenced.map((each) => (each.host === host ? { ...each, needsPowerOff: true } : each)),
+      },
+    }),
+    encode: ({ run }) => run.unfenced.flatMap(({ host, needsPowerOff }) => (needsPowerOff ? `~power-1.${host}@0` : [])),
   },
   {
     pattern: /^~leaving-1@0$/,

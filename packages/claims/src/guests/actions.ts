@@ -3,6 +3,7 @@
  * observations and not results. Only a forced suspend or destroy may overtake a hung action.
  */
 import type { HostEvent } from "../base/events.ts";
+import type { Action } from "../base/ready.ts";
 import { usualShutdownMs } from "../base/shutdown-time.ts";
 import { after, holderRemainingMs, type Now } from "../base/time.ts";
 import type { HostId } from "../base/types.ts";
@@ -56,7 +57,7 @@ export function beginAction(
   g: GuestState,
   action:
     | { readonly kind: "start-paused" | "shutdown" | "resume"; readonly why: string; readonly restores?: true }
-    | { readonly kind: "fence-disk"; readonly why: string; readonly host: HostId; readonly inc: number }
+    | Omit<Extract<Action, { kind: "fence-disk" }>, "id" | "guest">
     | {
         readonly kind: "move";
         readonly why: string;

@@ -9,7 +9,7 @@ import { isFresh } from "./claiming/copies.ts";
 import { type ControllerContext, memoryLeftKib } from "./context.ts";
 import { allowProposal } from "./state/candidacy.ts";
 import { ownedClaim } from "./state/claim.ts";
-import { learnClaim, learnPin } from "./state/known-claim.ts";
+import { learnClaim, learnGuard, learnPin } from "./state/known-claim.ts";
 import { effectivePromise, type GuestState, isActive, isSeenExecuting, isUnknown } from "./state.ts";
 
 /** Free memory is reported in steps of 64 MiB, so that small changes cause no gossip. */
@@ -118,8 +118,11 @@ export function learnFromGossip(
   if (body.owner !== null && body.owner !== origin && body.owner !== context.self) return false;
   // Epochs in gossip mode are counted without the voters, so a higher one does not replace a claim that they confirmed.
   if (body.mode === "gossip" && ownedClaim(g)?.by === "quorum") return false;
-  if (g.known?.epoch === body.epoch && g.known.owner === body.owner && g.claim.is !== "owned")
-    learnPin(g, decodeGuestAdvert(body).run.pin ?? (body.owner === origin ? undefined : g.known.run.pin));
+  if (g.known?.epoch === body.epoch && g.known.owner === body.owner && g.claim.is !== "owned") {
+    const { pin, guard } = decodeGuestAdvert(body).run;
+    learnPin(g, pin ?? (body.owner === origin ? undefined : g.known.run.pin));
+    if (body.owner === origin) learnGuard(g, guard);
+  }
   if (g.known !== undefined && g.known.epoch >= body.epoch) return false;
   if ((ownedClaim(g)?.epoch ?? 0) >= body.epoch) return false;
   const { owner, epoch } = body;

@@ -1,4 +1,5 @@
 import type { Drawback, StartObstacle } from "../base/events.ts";
+import type { Guard } from "../base/guard.ts";
 import type { Membership } from "../base/membership.ts";
 import type { DrainTerms } from "../base/move-state.ts";
 import type { Outbox } from "../base/outbox.ts";
@@ -68,6 +69,11 @@ export function stateOf({ all }: Pick<ControllerContext, "all">, guest: GuestId)
 export interface LocalState {
   /** The times last written to the dead-man's file. */
   deadManTimes: DeadManTimes;
+  /** When (boot time) the present or the last lease of this boot ends. */
+  leaseEndMs: number;
+  /** What guards this host, and whether the device is armed, according to the dead-man's last heartbeat. */
+  guard: Guard | undefined;
+  isArmed: boolean;
   readonly hypervisor: boolean;
   hypervisorUp: boolean;
   weight: number;

@@ -6,6 +6,7 @@
  * had no grant at any time between them. Where these intervals of a majority overlap, the host had no lease, and its
  * dead-man had stopped everything.
  */
+import { reachedByMajority } from "../base/quorum.ts";
 import { holderElapsedMs, type Now } from "../base/time.ts";
 import type { Configuration, HostId, VoterId } from "../base/types.ts";
 import type { RenewReply } from "../formats/messages.ts";
@@ -20,15 +21,17 @@ interface Expired {
 export class LeaseLapses {
   readonly #rules: Rules;
   readonly #expired = new Map<VoterId, ReadonlyMap<HostId, Expired>>();
-  readonly #lapsedMs = new Map<HostId, number>();
+  /** For each host: its latest lapse, and for how long a majority had been without a grant by then. */
+  readonly #lapses = new Map<HostId, { readonly atMs: number; readonly forMs: number }>();
 
   constructor(rules: Rules) {
     this.#rules = rules;
   }
 
-  /** Returns the latest boot time at which the host is known to have had no lease. */
-  lapsedMs(host: HostId): number {
-    return this.#lapsedMs.get(host) ?? Number.NEGATIVE_INFINITY;
+  /** Returns the latest boot time at which the host is known to have had no grant for at least `forMs`. */
+  lapsedMs(host: HostId, forMs = 0): number {
+    const lapse = this.#lapses.get(host);
+    return lapse !== undefined && lapse.forMs >= forMs ? lapse.atMs : Number.NEGATIVE_INFINITY;
   }
 
   learn({ voter, late }: RenewReply, sentAt: Now, { voters, profile }: Configuration, now: Now): void {
@@ -62,7 +65,9 @@ export class LeaseLapses {
       const atMs = this.#expired.get(voter)?.get(host)?.until.bootMs;
       if (atMs === undefined || atMs <= this.lapsedMs(host)) continue;
       const witnesses = voters.filter((each) => covers(each, atMs));
-      if (this.#rules.isQuorum(voters, witnesses)) this.#lapsedMs.set(host, atMs);
+      if (!this.#rules.isQuorum(voters, witnesses)) continue;
+      const beginnings = witnesses.map((each) => this.#expired.get(each)?.get(host)?.fromMs ?? atMs);
+      this.#lapses.set(host, { atMs, forMs: Math.max(0, atMs - reachedByMajority(voters.length, beginnings)) });
     }
   }
 }

@@ -32,6 +32,7 @@ import { hasCopyOrClaim, isSwitchedOff } from "../guests/orders/held-guests.ts";
 import { onDiskRequest } from "../guests/running/added-disks.ts";
 import { onGuestFault } from "../guests/running/faults.ts";
 import { buildFeed } from "../guests/running/feed.ts";
+import { noteGuard } from "../guests/running/guarding.ts";
 import { jobPauses, onJobPause } from "../guests/running/job-pauses.ts";
 import { refusesExecution } from "../guests/running/owned.ts";
 import { noteUndoneResumes } from "../guests/running/pauses.ts";
@@ -123,7 +124,9 @@ export class HostMachine implements Host {
   }
 
   leaseTerm(now: Now): LeaseTerm | undefined {
-    return this.#isFed ? this.#agentRun?.holder.term(now) : undefined;
+    const term = this.#isFed ? this.#agentRun?.holder.term(now) : undefined;
+    const guard = this.#agentRun?.here.guard;
+    return term === undefined || guard === undefined ? term : { ...term, run: { ...term.run, guard } };
   }
 
   endedRunOf(host: HostId): AgentRunId | undefined {
@@ -244,6 +247,7 @@ export class HostMachine implements Host {
         noteSurrendered(guests.context, event.surrendered ?? []);
         noteUndoneResumes(guests.context, event.undoneResumes ?? []);
         guests.onDeadManAlive(event.frozen ?? []);
+        noteGuard(guests.context, event);
         here.deadManSeenMs = now.bootMs;
         here.deadManStoppedMs = event.stoppedMs;
         return;
@@ -405,7 +409,7 @@ export class HostMachine implements Host {
     }
     this.#changedStandbyGuests =
       this.#standbyGuests?.update(guests.context, guests.feedDirty, now) ?? this.#changedStandbyGuests;
-    this.#feed(agentRun);
+    this.#feed(agentRun, now);
     holder.updateExtender(agentRun.bootId);
     this.#nextWakeMs = this.#earliestWake(agentRun, now);
   }
@@ -426,12 +430,12 @@ export class HostMachine implements Host {
     return "none";
   }
 
-  #feed(agentRun: AgentRun): void {
+  #feed(agentRun: AgentRun, now: Now): void {
     const until = agentRun.holder.validUntil?.bootMs ?? 0;
     if (!agentRun.guests.feedDirty && until === this.#fedUntilMs) return;
     agentRun.guests.feedDirty = false;
     this.#fedUntilMs = until;
-    const feed = buildFeed(agentRun.guests.context, agentRun.bootId, agentRun.earlierFeed);
+    const feed = buildFeed(agentRun.guests.context, agentRun.bootId, agentRun.earlierFeed, now);
     if (feed === undefined) return;
     this.#outbox.feed(feed);
     this.#isFed = true;

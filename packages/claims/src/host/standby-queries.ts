@@ -17,6 +17,7 @@ import { isFresh } from "../guests/claiming/copies.ts";
 import { buildPlacementSnapshot } from "../guests/claiming/placement-input.ts";
 import { expectedLocation } from "../guests/claiming/planning.ts";
 import type { ControllerContext } from "../guests/context.ts";
+import { hasUnguardedOwner } from "../guests/running/guarding.ts";
 import type { GuestState } from "../guests/state.ts";
 import { type Plan, plan } from "../placement/plan.ts";
 
@@ -77,7 +78,7 @@ export class StandbyQueries {
       // The charter also lists claims in progress, which another host may have won since.
       const isElsewhere = isStopped && (g.known?.owner ?? host) !== host;
       if (g.promise.wanted === "down" || isElsewhere) return "unneeded";
-      if (isBound(context, host, g) || typeof placements.get(guest)?.host !== "string") return "refuses";
+      if (isBound(context, host, g, now) || typeof placements.get(guest)?.host !== "string") return "refuses";
       return claimObstacle(context, g, g.promise, now) === undefined ? "takes" : "unknown";
     };
     return [...running.map((guest) => verdictOn(guest, false)), ...stopped.map((guest) => verdictOn(guest, true))];
@@ -90,7 +91,7 @@ export class StandbyQueries {
     const known = this.#planned;
     const isPlanned = (guest: GuestId) => known?.plan.has(guest) === true || !isMoved(all.get(guest));
     const isMoved = (g: GuestState | undefined) =>
-      g?.promise !== undefined && g.promise.wanted !== "down" && !isBound(context, lost, g);
+      g?.promise !== undefined && g.promise.wanted !== "down" && !isBound(context, lost, g, now);
     if (known?.host === lost && now.bootMs < known.untilMs && [...named].every(isPlanned)) return known.plan;
     const snapshot = buildPlacementSnapshot(context, now, (g) => expectedLocation(context, g, now));
     const hasAgent = (host: HostId) =>
@@ -109,7 +110,9 @@ export class StandbyQueries {
   }
 }
 
-/** Whether a pin or a hold would keep every other host from claiming the guest. */
-function isBound({ pins, holds }: ControllerContext, host: HostId, { guest, known }: GuestState): boolean {
-  return pins.isElsewhere(known) || holds.ofGuest(guest) !== undefined || holds.holdsHost(host);
+/** Whether a pin, a hold or the lack of a guard would keep every other host from claiming the guest. */
+function isBound(context: ControllerContext, host: HostId, g: GuestState, now: Now): boolean {
+  const { pins, holds } = context;
+  const isHeld = holds.ofGuest(g.guest) !== undefined || holds.holdsHost(host);
+  return pins.isElsewhere(g.known) || isHeld || hasUnguardedOwner(context, g, now);
 }

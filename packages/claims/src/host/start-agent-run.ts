@@ -1,6 +1,7 @@
 /** Builds a host's state machines from the records that the previous agent run left on disk. */
 
 import type { StartEvent } from "../base/events.ts";
+import { permitOf } from "../base/guard.ts";
 import type { HostInit } from "../base/host.ts";
 import { Membership } from "../base/membership.ts";
 import type { Outbox } from "../base/outbox.ts";
@@ -27,6 +28,7 @@ import { storedLastRuns } from "../guests/leaving/last-runs.ts";
 import { SlotRequests } from "../guests/orders/slot-requests.ts";
 import { StopCommands } from "../guests/orders/stop-commands.ts";
 import { inheritOwners } from "../guests/running/disk-fence.ts";
+import { guardToState, handoverWaitMs } from "../guests/running/guarding.ts";
 import { HoldOrders } from "../hold/hold-orders.ts";
 import { LeaseReturn } from "../hold/lease-return.ts";
 import { LongLease } from "../hold/long-lease.ts";
@@ -95,6 +97,8 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     earlierClaims: (guest) => earlierClaims(guests.context, guest),
     advertisedInc: (other): number => gossip.store.hosts.get(other)?.inc ?? 0,
     fencesDisks: (guest) => guests.fencesDisks(guest),
+    guardOf: (guest) => guardToState(guests.context, guests.context.all.get(guest)),
+    handoverWaitMs: (guest, value, at) => handoverWaitMs(guests.context, guests.context.all.get(guest), value, at),
   });
   const gossip = new Gossip({ outbox, membership, random }, { self: host, life: identity.life }, now);
   const here = initialLocalState(init, event, earlierFeed ?? config.profile, now);
@@ -200,6 +204,9 @@ function initialLocalState(init: HostInit, event: StartEvent, deadManTimes: Dead
     lastRuns: storedLastRuns(event.durable),
     offeredTerms: undefined,
     deadManTimes,
+    leaseEndMs: event.feed?.bootId === event.bootId ? permitOf(event.feed).leaseEndMs : 0,
+    guard: undefined,
+    isArmed: false,
     deadManSeenMs: Number.NEGATIVE_INFINITY,
     frozen: new Set(),
     surrendered: new Set(),

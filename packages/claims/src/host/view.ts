@@ -71,7 +71,8 @@ export function guestView(context: ControllerContext, g: GuestState): GuestView 
 const claimValues = new WeakMap<RegisterValue, ClaimValue>();
 
 function claimValue(known: RegisterValue): ClaimValue {
-  const value = claimValues.get(known) ?? encodeRegister({ ...known, run: { ...known.run, pin: undefined } });
+  const value =
+    claimValues.get(known) ?? encodeRegister({ ...known, run: { ...known.run, pin: undefined, guard: undefined } });
   claimValues.set(known, value);
   return value;
 }

@@ -12,7 +12,9 @@ export interface HostEvidence {
   readonly isConfirmedOff: boolean;
   /** The host has advertised a later incarnation, which begins only when the unpinned guests are gone (step 9). */
   readonly hasRejoined: boolean;
-  /** A majority of the voters has acknowledged a fence (step 6). */
+  /** The claim or the job states that nothing would reset the host (step 27). */
+  readonly isUnguarded?: boolean;
+  /** A majority of the voters has acknowledged a fence (step 6), and the time for the host's reset has passed. */
   readonly isFenced: boolean;
   /** A hold or a planned restart gives the host a long lease (step 15). */
   readonly isHeld: boolean;
@@ -43,5 +45,6 @@ export function mayStillRun(host: HostEvidence, confinement: Confinement): RunRe
   if (host.isFenced) return undefined;
   if (host.isHeld) return "hold";
   if (host.isExtended) return "extension";
-  return host.hasGrantExpired ? "unfenced" : "grant";
+  if (!host.hasGrantExpired) return "grant";
+  return host.isUnguarded ? "unguarded" : "unfenced";
 }

@@ -32,6 +32,7 @@ import type { Hold, HoldOrder, StopOrder } from "../formats/hold-messages.ts";
 import type { DurableRecord } from "../formats/records.ts";
 import type { RegisterValue } from "../formats/registers.ts";
 import { placementRules } from "../placement/placement-rules.ts";
+import { guardRules } from "./guard-rules.ts";
 import { jobRules } from "./job-rules.ts";
 import { endsWith } from "./lifetimes.ts";
 import { pinRules } from "./pin-rules.ts";
@@ -375,6 +376,7 @@ export const productionRules = Object.freeze({
   shutdown: shutdownRules,
   standby: standbyRules,
   jobs: jobRules,
+  guard: guardRules,
 
   // Registers of former guests: protocol, step 18.
 
@@ -486,8 +488,6 @@ export const productionRules = Object.freeze({
   mayKillFrozen: (storage: Extract<FrozenState, { kind: "frozen" }>["storage"]): boolean => storage === "responds",
   /** A frozen process cannot release its locks, and responsive storage honors them indefinitely. */
   blocksSuccessor: (holdsLocks: boolean): boolean => holdsLocks,
-  /** At +K the host must reset if any guest is still not stopped. */
-  feedsWatchdog: (unstopped: number, pastStop: boolean): boolean => !(pastStop && unstopped > 0),
 });
 
 function isFenced(known: KnownHost, inc: number): boolean {

@@ -39,6 +39,8 @@ function newClaimant() {
     earlierClaims: () => ({ epoch: 0 }),
     advertisedInc: () => 0,
     fencesDisks: () => false,
+    guardOf: () => undefined,
+    handoverWaitMs: () => 0,
   });
   return { claimant, sent: () => outbox.take(undefined).send };
 }

@@ -1,5 +1,6 @@
 import type { DeadManObservation, FrozenGuest, FrozenState } from "../../src/base/dead-man-types.ts";
 import type { DeadManFeed, FeedGuest } from "../../src/base/ready.ts";
+import { holderRemainingMs } from "../../src/base/time.ts";
 import { createDeadMan, DeadManLoop, type DeadManPorts } from "../../src/index.ts";
 
 export const process = { pid: 7, startTicks: 99 };
@@ -35,7 +36,7 @@ export class DeadManFixture {
   log: string[] = [];
   notes: string[] = [];
   #now = clock(0);
-  #fed = true;
+  #fedMs: number | undefined;
   #held: (() => void)[] = [];
 
   constructor(
@@ -52,11 +53,11 @@ export class DeadManFixture {
     this.loop.start(bootId, guests, frozen);
   }
 
-  /** @returns whether the watchdog was fed */
+  /** @returns whether the watchdog device has been fed within the last K */
   poll(atMs: number, monoMs = atMs): boolean {
     this.#now = clock(atMs, monoMs);
     this.loop.poll();
-    return this.#fed;
+    return atMs - (this.#fedMs ?? atMs) <= (this.file?.stopMs ?? 1_000);
   }
 
   /** Polls every 50 ms. @returns whether the watchdog was fed throughout */
@@ -104,8 +105,9 @@ export class DeadManFixture {
         inspect: () => this.frozen ?? { kind: "gone" },
         thaw: (name) => record(`thaw ${name}`),
       },
-      watchdog: (feeds) => {
-        this.#fed = feeds;
+      publish: (verdict, now) => {
+        const isLeased = this.file !== undefined && holderRemainingMs(this.file.deadline, now) > 0;
+        if (isLeased || verdict !== undefined || this.#fedMs === undefined) this.#fedMs = now.bootMs;
       },
       log: ({ code, text }) => this.notes.push(`${code} ${text}`),
     };

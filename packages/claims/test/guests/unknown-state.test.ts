@@ -74,5 +74,5 @@ test("the dead-man does not treat a guest as off if it was listed after the obse
   deadMan.step({ kind: "poll", feed: feedOf("early", "late") }, at(1_200));
   deadMan.step({ kind: "observed", guests: [{ guest: "early", state: "off" }] }, at(1_210));
   deadMan.step({ kind: "poll", feed: feedOf("early", "late") }, at(2_300));
-  expect(deadMan.takeReady().feedWatchdog).toBe(false);
+  expect(deadMan.takeReady().verdict).toBeUndefined();
 });

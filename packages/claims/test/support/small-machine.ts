@@ -52,7 +52,6 @@ export interface Machine {
   trace: string[];
   powered: boolean;
   isPartitioned: boolean;
-  watchdogFed: boolean;
   wakeAtMs: number;
   /** Actions of these kinds never end and have no effect. */
   hanging: Set<Action["kind"] | "let-go" | "sever" | "kill">;
@@ -83,7 +82,6 @@ export function newMachine(name: HostId, hypervisor: boolean, policy: readonly P
     trace: [],
     powered: false,
     isPartitioned: false,
-    watchdogFed: true,
     wakeAtMs: 0,
     hanging: new Set(),
     failing: new Set(),

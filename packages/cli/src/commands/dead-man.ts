@@ -14,7 +14,7 @@ interface Options extends HostOptions {
 export function define(command: Command, session: Session): void {
   addHostOptions(command)
     .option("--run-dir <dir>", "tmpfs directory shared with the agent (default: /run/berth)")
-    .option("--watchdog <device>", "watchdog device to feed, such as /dev/watchdog")
+    .option("--watchdog <device>", "watchdog device to feed, such as /dev/watchdog, or none")
     .option("--pid-dir <dir>", "directory of libvirt's pid files for guests")
     .option("--cgroup-root <dir>", "mount point of cgroup v2")
     .addHelpText("after", help)

@@ -47,9 +47,10 @@ function defineUp(command: Command, session: Session): void {
       choiceOption("--profile <name>", "timing profile: how quickly a host is considered failed", [
         "fast",
         "lan",
-      ]).default("lan"),
+        "lan-guarded",
+      ]).default("lan-guarded"),
     )
-    .option("--watchdog", "give each host a watchdog device, which resets it when its dead-man is frozen too")
+    .option("--watchdog", "use the profile lan-watchdog, which allows for slow watchdog devices")
     .option("--policy <file>", "policy for every host, instead of --guests; classes h1, h2, ... name the hosts")
     .option("--detach", "return once every guest runs, and leave the fleet running")
     .action((options: UpOptions) => up(options, session));

@@ -47,7 +47,7 @@ export function defineEntryCommands(fleet: Command, session: Session): void {
         "--profile <name>",
         "timing profile: how quickly an unreachable host is considered failed",
         profileNames,
-      ).default("lan"),
+      ).default("lan-guarded"),
     )
     .addOption(new Option("--tokens <count>", "number of join tokens to create").argParser(tokenCount).default(0))
     .option("--ttl <time>", "how long these tokens are valid", "24h")

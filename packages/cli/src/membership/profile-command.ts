@@ -10,7 +10,7 @@ import type { ListView } from "../output/list-view.ts";
 import { printOutcomes } from "../output/outcomes.ts";
 import { type Progress, waitUntil } from "../waiting/wait.ts";
 
-export const profileNames = ["fast", "lan", "lan-watchdog", "standard", "wan"] as const;
+export const profileNames = ["fast", "lan", "lan-guarded", "lan-watchdog", "standard", "wan"] as const;
 type ProfileName = (typeof profileNames)[number];
 
 interface Options extends AgentOptions, OutputChoice {
@@ -25,7 +25,10 @@ export function defineProfileCommand(fleet: Command, session: Session): void {
     .summary("show or change the timing profile")
     .description("Lists the timing profiles and marks the current one, or changes the profile of the running fleet.")
     .addArgument(choiceArgument("[name]", "the new profile", profileNames))
-    .option("--ignore-watchdog", "change it even if the hosts' watchdog devices do not match the profile")
+    .option(
+      "--ignore-watchdog",
+      "change it even if it is too short for the watchdog device of a host with release 0.5.0",
+    )
     .option("--force", "change it even if that restarts the guests of a host whose agent is down")
     .option("--timeout <period>", "how long to wait for the change", "2m")
     .addHelpText("after", help)

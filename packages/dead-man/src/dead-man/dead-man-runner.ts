@@ -14,7 +14,7 @@ import {
 import type { FenceDriver, GuestFreezer, NamedGuest, TrackedGuest } from "@berth/drivers/fence-driver";
 import type { HostClock } from "@berth/runtime/clock/host-clock";
 import type { DeadManHeartbeat } from "../dead-man-link.ts";
-import type { Watchdog } from "../watchdog/watchdog-device.ts";
+import type { HostGuard } from "../watchdog/host-guard.ts";
 import { FreedDisks } from "./freed-disks.ts";
 
 /** Guests' storage use is recorded repeatedly, because it changes when a disk is added or a server restarts. */
@@ -29,7 +29,7 @@ export interface RunnerDependencies {
   readonly machine: DeadMan;
   readonly clock: HostClock;
   readonly driver: FenceDriver;
-  readonly watchdog: Watchdog;
+  readonly guard: Pick<HostGuard, "publish" | "report">;
   readonly readFeed: () => DeadManFeed | undefined;
   /** See `DeadManPorts.killTools`. */
   readonly killTools: () => boolean;
@@ -45,8 +45,6 @@ export interface RunnerInit {
   readonly withoutDisks: readonly GuestId[];
   readonly frozen: readonly FrozenGuest[];
   readonly degraded: readonly string[];
-  /** Called at every poll, because another program may change the timeout. */
-  readonly watchdogTimeoutMs: () => number | undefined;
 }
 
 /** Freezes and kills are synchronous. Suspends and polls run in the background, so libvirt cannot delay a step. */
@@ -57,6 +55,7 @@ export class DeadManRunner {
   #feed: DeadManFeed | undefined;
   #timer: NodeJS.Timeout | undefined;
   #polls = 0;
+  #isStopping = false;
   #written = { text: "", bootMs: 0 };
   #expiredMs = 0;
   #nextRecordMs = 0;
@@ -65,7 +64,7 @@ export class DeadManRunner {
   readonly #loop: DeadManLoop;
 
   constructor(deps: RunnerDependencies, init: RunnerInit) {
-    const { machine, clock, driver, watchdog, log } = deps;
+    const { machine, clock, driver, guard, log } = deps;
     this.#deps = deps;
     this.#init = init;
     const reacquire = (guest: GuestId, staysPaused: boolean) => driver.reacquireDisks(this.#named(guest), staysPaused);
@@ -87,7 +86,7 @@ export class DeadManRunner {
         kill: ({ guest, process }) => this.#kill(guest, process),
         killTools: deps.killTools,
         ...(driver.freezer !== undefined && { freezer: this.#freezerPort(driver.freezer) }),
-        watchdog: (feeds, now) => (feeds ? watchdog.feed(now.bootMs) : watchdog.starve()),
+        publish: (verdict, now) => guard.publish(verdict, this.#feed, now),
         log: (note) => {
           this.#heldDisks.onEvent(note);
           this.#freedDisks.onEvent(note);
@@ -102,17 +101,23 @@ export class DeadManRunner {
   }
 
   /**
-   * Stops polling. The watchdog device is disarmed only if no listed guest still has a process. That is the case at the
-   * end of a host's shutdown, which an armed device would cut short.
+   * Stops polling. If no listed guest has a process, the verdict covers the rest of the lease, because no guest starts
+   * without a dead-man. That is the case at the end of a host's shutdown, which an armed device would cut short.
    */
   async stop(): Promise<void> {
     clearTimeout(this.#timer);
-    const { driver, watchdog, log } = this.#deps;
+    const { driver, guard, clock, log } = this.#deps;
+    this.#isStopping = true;
+    this.#polls += 1;
+    this.#writeHeartbeat(clock.now());
     const running = (await driver.poll(this.#guests())).filter(({ state }) => state !== "off");
-    if (running.length === 0) watchdog.disarm();
-    else if (watchdog.state === "fed")
+    const [feed, now] = [this.#readFeed(), clock.now()];
+    const coversMs = Math.max(now.bootMs, feed?.deadline.bootMs ?? 0);
+    if (running.length === 0 && holderRemainingMs(feed?.deadline ?? now, now) > 0)
+      guard.publish({ coversMs, untilMs: Number.POSITIVE_INFINITY }, this.#feed, now);
+    else if (running.length > 0 && guard.report(now).isArmed)
       log({
-        level: "warning",
+        level: "info",
         code: "WATCHDOG_ARMED",
         text: `${running.length} guests are still running: the watchdog device stays armed`,
       });
@@ -166,11 +171,11 @@ export class DeadManRunner {
   }
 
   #writeHeartbeat(now: Now): void {
-    const { watchdog, driver, machine } = this.#deps;
+    const { guard, driver, machine } = this.#deps;
     const { frozen, undoneResumes } = machine;
     const { bootId, degraded } = this.#init;
-    const watchdogTimeoutMs = this.#init.watchdogTimeoutMs();
-    const reasons = watchdog.reason === "" ? this.#heldDisks.messages : [watchdog.reason, ...this.#heldDisks.messages];
+    const { problem, ...report } = guard.report(now);
+    const reasons = problem === undefined ? this.#heldDisks.messages : [problem, ...this.#heldDisks.messages];
     const expired = this.#feed === undefined || holderRemainingMs(this.#feed.deadline, now) <= 0;
     this.#expiredMs = expired ? now.bootMs : Math.max(this.#expiredMs, this.#loop.suspendedMs(now));
     this.#freedDisks.noteFrozen(frozen);
@@ -184,8 +189,8 @@ export class DeadManRunner {
       expired,
       expiredMs: this.#expiredMs,
       libvirtUp: driver.up,
-      watchdog: watchdog.state,
-      ...(watchdogTimeoutMs === undefined ? {} : { watchdogTimeoutMs }),
+      ...report,
+      ...(this.#isStopping && { isArmed: false }),
       degraded: [...degraded, ...driver.degraded, ...reasons],
       withoutDisks: this.#freedDisks.guests,
       frozen,

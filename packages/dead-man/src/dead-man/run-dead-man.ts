@@ -16,8 +16,7 @@ import { ownedGuestsPath, readOwnedGuests } from "../owned-guests.ts";
 import { changeBarrier } from "../switches/barrier-files.ts";
 import { SwitchWatcher } from "../switches/switch-watcher.ts";
 import { readTmpfsFile, replaceTmpfsFile } from "../tmpfs-file.ts";
-import { WatchdogDevice } from "../watchdog/watchdog-device.ts";
-import { WatchdogGroup } from "../watchdog/watchdog-group.ts";
+import { openGuard } from "../watchdog/open-guard.ts";
 import { DeadManRunner } from "./dead-man-runner.ts";
 import { superviseStandby } from "./standby-launcher.ts";
 
@@ -29,6 +28,7 @@ export interface DeadManSettings {
   readonly stateDir: string;
   /** Hypervisor connection URI; `embedded:///` selects the embedded hypervisor. */
   readonly uri: string;
+  /** The watchdog device, or `none`. @default the device that the unit names */
   readonly watchdog?: string;
   /** Directory of libvirt's pid files for QEMU guests. */
   readonly pidDirectory: string;
@@ -61,14 +61,13 @@ export async function runDeadMan(settings: DeadManSettings, problems: readonly s
   const bootId = readBootId();
   const before = readTmpfsFile(paths.heartbeat) as DeadManHeartbeat | undefined;
 
-  const watchdog = settings.watchdog === undefined ? undefined : new WatchdogGroup(settings.watchdog);
   const places = { pidDirectory: settings.pidDirectory, cgroupRoot: settings.cgroupRoot };
   const runner = new DeadManRunner(
     {
       machine: createDeadMan(),
       clock,
       driver: await openFenceDriver({ uri: settings.uri, stateDir: settings.stateDir, places }),
-      watchdog: watchdog ?? new WatchdogDevice({ path: undefined }),
+      guard: openGuard(settings.runDir, bootId, settings.watchdog),
       readFeed: () => readExtendedFeed(paths),
       killTools: () => killJobTools(settings.runDir).some(({ isShared }) => isShared),
       writeHeartbeat: heartbeatWriter(paths.heartbeat, log),
@@ -80,7 +79,6 @@ export async function runDeadMan(settings: DeadManSettings, problems: readonly s
       withoutDisks: before?.bootId === bootId ? (before.withoutDisks ?? []) : [],
       frozen: before?.bootId === bootId ? (before.frozen ?? []) : [],
       degraded,
-      watchdogTimeoutMs: () => watchdog?.resetMs(),
     },
   );
 

@@ -1,5 +1,5 @@
 /** Entry point of the standby, which the dead-man starts with its own settings. Exit status 0 means "not needed". */
-import { existsSync, renameSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Extension, HostId, LogEvent } from "@berth/claims";
 import { Standby, standbyObservationMs } from "@berth/claims/standby";
@@ -10,11 +10,10 @@ import { endpointsOf } from "@berth/p2p/lease-channel/endpoints";
 import { LeaseChannel } from "@berth/p2p/lease-channel/lease-channel";
 import { kernelReadings } from "@berth/runtime/clock/kernel-clocks";
 import { journalPrefix } from "@berth/runtime/process/journal-priority";
-import { type AgentOnDuty, hasEnded, standbyPath } from "../agent-on-duty.ts";
+import { type AgentOnDuty, hasEnded } from "../agent-on-duty.ts";
 import type { DeadManSettings } from "../dead-man/run-dead-man.ts";
-import { deadManPaths, readExtendedFeed } from "../file-link.ts";
+import { deadManPaths, publishExtension, readExtendedFeed } from "../file-link.ts";
 import { killJobTools } from "../job-tools.ts";
-import { replaceTmpfsFile } from "../tmpfs-file.ts";
 import { guestsDown } from "./guest-watch.ts";
 import { StandbyFiles, type StandbyPeer } from "./standby-files.ts";
 import { readUnitState } from "./unit-state.ts";
@@ -53,12 +52,7 @@ const standby = new Standby({
     // Boot time advances in ticks of 10 ms.
     timer = setTimeout(() => standby.wake(), bootMs - now.bootMs + 10);
   },
-  publish: (lease) => {
-    // A new agent's lease thread may write the same file, and must not share a draft with this process.
-    const draft = standbyPath(settings.runDir, "lease");
-    replaceTmpfsFile(draft, lease);
-    renameSync(draft, paths.lease);
-  },
+  publish: (lease) => publishExtension(settings.runDir, lease),
   send: (to, request) => (to === self ? void setImmediate(sendToOwnVoter, to, request) : channel.send(to, request)),
   isAgentOnDuty,
   readCharter: () => (isUnitStopped() ? undefined : files.read("charter")),

@@ -30,7 +30,7 @@ const read = (directory: string, name: string) => readOrUndefined(join(directory
 
 /**
  * The longest time from a feed until the device resets the host, or undefined if sysfs does not show that it will.
- * @param isOpen whether this process has the device open
+ * @param isOpen whether the feeder has the device open
  */
 export function watchdogResetMs(device: string, sysfs: string, isOpen = false): number | undefined {
   const attributes = attributesOf(device, sysfs);
@@ -40,6 +40,13 @@ export function watchdogResetMs(device: string, sysfs: string, isOpen = false): 
   // An open device holds a reference to its module. Without one, another driver outside the class has the name.
   if (isOpen && read(ipmi, "refcnt") === "0") return undefined;
   return read(ipmi, "parameters/action") === "none" ? undefined : timeoutMs(join(ipmi, "parameters"));
+}
+
+/** A driver with `nowayout` keeps its timer running once it has been opened. */
+export function canBeDisarmed(device: string, sysfs: string): boolean {
+  if (!/^watchdog\d*$/.test(basename(device)) || !device.startsWith("/dev/")) return true;
+  const nowayout = read(attributesOf(device, sysfs), "nowayout");
+  return nowayout === undefined ? read(sysfs, "module/ipmi_watchdog/parameters/nowayout") === "N" : nowayout === "0";
 }
 
 /** If the device is softdog, returns the identity of hardware that could also reset a host whose kernel hangs. */

@@ -136,7 +136,10 @@ export async function prepareHost(
   return { member, listen, join: { listen: joinListen, advertise } };
 }
 
-export function firstConfiguration(voters: readonly FleetMember[], profile: Profile = profiles.lan): Configuration {
+export function firstConfiguration(
+  voters: readonly FleetMember[],
+  profile: Profile = profiles["lan-guarded"],
+): Configuration {
   return { number: 1, voters: voters.map(({ disk, hostId }) => ({ voter: disk, host: hostId })), profile };
 }
 

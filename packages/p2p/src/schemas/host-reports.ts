@@ -168,7 +168,10 @@ export const hostReports = {
       isSettled: z.boolean(),
     },
   },
-  /** Sent by each host whose dead-man runs. `timeoutMs` is absent where the kernel does not report it. */
+  /**
+   * Sent by each host whose dead-man runs. From level 6 on, `failed` means that the host is unguarded, and `absent` that
+   * it has `watchdog: none`. `timeoutMs` is absent where the kernel does not report it.
+   */
   watchdog: {
     snapshot: "watchdogs",
     publish: "urgent",

@@ -81,7 +81,7 @@ class CodecFleet {
     const { host, running } = machine;
     if (this.#ms === 1_000)
       for (const peer of names) if (peer !== name) host.step({ kind: "peer-connected", host: peer }, this.#now);
-    host.step({ kind: "dead-man-alive", watchdog: false }, this.#now);
+    host.step({ kind: "dead-man-alive" }, this.#now);
     host.step({ kind: "observed", guests: [...running.values()] }, this.#now);
     host.step({ kind: "wake" }, this.#now);
     const ready = host.takeReady();

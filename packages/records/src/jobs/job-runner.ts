@@ -34,6 +34,6 @@ export function runnerOf(job: Job, facts: RunnerFacts, rules: JobRules): HostId 
 
 /** A guest that needs no lease may stay with a dead host for long, so it delays only the steps that touch its disks. */
 function mayExecute(job: Job, process: RunReason | undefined): boolean {
-  if (process === "pin" || process === "unconfined") return isExclusive(currentStep(job));
+  if (process === "pin" || process === "unconfined" || process === "unguarded") return isExclusive(currentStep(job));
   return process !== undefined && process !== "unfenced";
 }

@@ -55,7 +55,10 @@ export const agentFileShape = {
   peer_addresses: z.record(z.string().min(1), listOf(address)).optional(),
   mdns: z.boolean().optional(),
   network_key: absolutePath.optional(),
-  watchdog: absolutePath.optional(),
+  watchdog: z
+    .string()
+    .regex(/^(none$|\/)/, "none, or the absolute path of a device, is needed")
+    .optional(),
   disk_fence: z.string().regex(diskFencePattern, diskFenceNeeds).optional(),
   fencing: fencingSchema.optional(),
   scsi_reservations: z.boolean().optional(),

@@ -21,7 +21,10 @@ export interface AgentConfig {
   readonly mdns: boolean | "missing";
   /** File with the private network's pre-shared key. @default "": none */
   readonly networkKeyFile: string;
-  /** The watchdog device, such as /dev/watchdog. @default "": none, which `berth status` reports if it matters */
+  /**
+   * The watchdog device, such as /dev/watchdog, or `none` to let guests fail over although nothing resets a hung host.
+   * @default "": the devices that the dead-man's unit has set up
+   */
   readonly watchdog: string;
   /**
    * Disk fencing before a guest starts whose former host may still write to its disks: `none`, `wait` for an operator's

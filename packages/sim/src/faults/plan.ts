@@ -189,7 +189,7 @@ function randomSide(random: Prng, members: number): number[] {
 
 /**
  * Removes faults that in combination violate the protocol's assumptions:
- * - The agent and the dead-man of one host are both stopped. Without a watchdog that case is run separately.
+ * - The agent and the dead-man of one host are both stopped, which `withGuards` adds where a guard covers it.
  * - The dead-man is stopped while libvirt, the disk or the guests' storage keeps the agent from stopping a guest in
  *   time.
  * - A host wakes from suspension with an unkillable process.

@@ -3,10 +3,11 @@ import { Prng } from "../time/prng.ts";
 import type { FleetSpec, ProfileName } from "../world/fleet-spec.ts";
 import type { Fault } from "./faults.ts";
 
-/** Keyed by initial profile. A host's watchdog device keeps its timeout, which the new profile must allow for. */
+/** Keyed by initial profile. `wan` is left out, because its runs take ten times as long. */
 const targets: Readonly<Record<ProfileName, readonly ProfileName[]>> = {
   fast: ["fast", "lan", "standard"],
   lan: ["fast", "lan", "standard"],
+  "lan-guarded": ["lan", "lan-guarded", "standard"],
   "lan-watchdog": ["lan-watchdog", "standard"],
   standard: ["lan-watchdog", "standard"],
   wan: [],

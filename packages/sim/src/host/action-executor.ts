@@ -103,7 +103,8 @@ export class ActionExecutor {
       random.between(50, 1_000),
       () => {
         const reached = this.#agent.machine.storage.lostMs === undefined;
-        if (reached) this.#ports.fenceDisk(action.host, action.guest);
+        if (reached && action.needsPowerOff) this.#ports.fencePower(action.host, action.inc);
+        else if (reached) this.#ports.fenceDisk(action.host, action.guest);
         onResult(reached ? "done" : "failed");
       },
       undefined,

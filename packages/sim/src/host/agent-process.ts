@@ -327,6 +327,7 @@ export class AgentProcess {
 
   #writeFeed(feed: DeadManFeed): void {
     if (this.#alive && !this.halted) this.machine.feed = feed;
+    this.machine.watchdog.wake();
   }
 
   #onActionEnded(end: HostEvent): void {
@@ -370,10 +371,12 @@ export class AgentProcess {
     if (machine.heartbeat !== this.#heartbeatSeen) {
       this.#heartbeatSeen = machine.heartbeat;
       const { stoppedMs, frozenGuests: frozen, surrenderedGuests: surrendered, undoneResumes } = machine;
+      const { guard, isArmed } = machine.watchdog;
       this.records?.machines.recorder.beforeSurrender(surrendered);
       this.handle({
         kind: "dead-man-alive",
-        watchdog: machine.watchdogMs > 0,
+        ...(guard !== undefined && { guard }),
+        isArmed,
         stoppedMs,
         frozen,
         surrendered,

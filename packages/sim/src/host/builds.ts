@@ -16,6 +16,8 @@ export interface Builds {
   readonly replicas?: Rules["replicas"];
   /** @default the production rules */
   readonly jobs?: Rules["jobs"];
+  /** @default the production rules */
+  readonly guard?: Rules["guard"];
 }
 
 /** Deliberate bugs in the code that drives the state machines. Each is enabled by one mutant. */

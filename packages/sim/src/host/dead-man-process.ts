@@ -100,7 +100,7 @@ export class DeadManProcess {
       kill: (action) => this.#kill(action),
       killTools: () => machine.tools.killAll(),
       freezer: this.#freezer(),
-      watchdog: (feeds, now) => {
+      publish: (verdict, now) => {
         const { feed } = machine;
         const isOver = feed === undefined || holderRemainingMs(feed.deadline, now) <= 0;
         machine.stoppedMs = isOver ? now.bootMs : Math.max(machine.stoppedMs, this.#loop.suspendedMs(now));
@@ -109,7 +109,7 @@ export class DeadManProcess {
         machine.surrenderedGuests = frozen.filter(({ surrendered }) => surrendered).map(({ guest }) => guest);
         machine.undoneResumes = this.#core.undoneResumes;
         machine.heartbeat += 1;
-        if (feeds) machine.feedWatchdog();
+        machine.watchdog.verdict = verdict;
       },
       log: ({ text }) => {
         if (this.#ports.verbose) this.#ports.log(machine.name, `dead-man: ${text}`);

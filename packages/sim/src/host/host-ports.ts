@@ -5,6 +5,7 @@ import type {
   ExtendedLease,
   Extension,
   FleetHost,
+  Guard,
   GuestObservation,
   HostEvent,
   HostInit,
@@ -14,6 +15,7 @@ import type {
   ReachablePeer,
   StandbyCharter,
   StartObstacle,
+  StopVerdict,
 } from "@berth/claims";
 import type { StoredRecord } from "@berth/records/state-record";
 import type { GuestData } from "../data/guest-data.ts";
@@ -44,7 +46,12 @@ export interface ProcessHost {
   readonly tools: ToolProcesses;
   readonly configFile: Configuration;
   readonly policy: readonly PromisedGuest[];
-  readonly watchdogMs: number;
+  readonly watchdog: {
+    readonly guard: Guard | undefined;
+    readonly isArmed: boolean;
+    verdict: StopVerdict | undefined;
+    wake(): void;
+  };
   readonly memoryKib: number;
   /** The dead-man's file in tmpfs. */
   feed: DeadManFeed | undefined;
@@ -52,7 +59,7 @@ export interface ProcessHost {
   extendedLease: ExtendedLease | undefined;
   /** The standby's file in tmpfs. */
   charter: StandbyCharter | undefined;
-  /** Counts the dead-man's polls, whether or not it feeds the watchdog. */
+  /** Counts the dead-man's polls. */
   heartbeat: number;
   /** Boot time at which the dead-man last had to stop guests, or 0 if it never did. */
   stoppedMs: number;
@@ -69,7 +76,6 @@ export interface ProcessHost {
   trueMsAtBoot(bootMs: number): number;
   generateNonce(): string;
   observation(): { readonly kind: "observed"; readonly guests: readonly GuestObservation[] };
-  feedWatchdog(): void;
   restartAgent(): void;
 }
 
@@ -119,6 +125,8 @@ export interface HostPorts {
   startBegan(node: number, guest: string): void;
   resetHost(node: number): void;
   fenceDisk(host: string, guest: string): void;
+  /** Switches a host off and on again, unless it has begun a later incarnation. */
+  fencePower(host: string, inc: number): void;
   readonly fenceExpiresLocks: boolean;
   move(
     from: number,

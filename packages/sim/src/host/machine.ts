@@ -2,6 +2,7 @@ import type {
   Configuration,
   DeadManFeed,
   ExtendedLease,
+  Guard,
   GuestObservation,
   Now,
   PromisedGuest,
@@ -9,7 +10,6 @@ import type {
 } from "@berth/claims";
 import { ToolProcesses } from "../jobs/tool-processes.ts";
 import type { HostStorage } from "../storage/host-storage.ts";
-import type { Scheduled } from "../time/event-queue.ts";
 import type { Prng } from "../time/prng.ts";
 import { AgentProcess } from "./agent-process.ts";
 import { DeadManProcess } from "./dead-man-process.ts";
@@ -19,6 +19,7 @@ import type { HostPorts, ProcessHost } from "./host-ports.ts";
 import type { Hypervisor } from "./hypervisor.ts";
 import type { RequestCost } from "./request-queue.ts";
 import { StandbyProcess } from "./standby-process.ts";
+import { WatchdogFeeder } from "./watchdog-feeder.ts";
 
 /**
  * Simulates one physical machine: power, clocks, disk, tmpfs, hypervisor, agent and dead-man.
@@ -35,7 +36,7 @@ export interface MachineDependencies {
   readonly storage: HostStorage;
   readonly hypervisor: Hypervisor;
   readonly random: Prng;
-  readonly watchdogMs: number;
+  readonly guard: Guard | undefined;
   readonly memoryKib: number;
   readonly uuidOf: (guest: string) => string;
 }
@@ -55,7 +56,7 @@ export class Machine implements ProcessHost {
   readonly disk: Disk;
   readonly storage: HostStorage;
   readonly hypervisor: Hypervisor;
-  readonly watchdogMs: number;
+  readonly watchdog: WatchdogFeeder;
   readonly memoryKib: number;
   readonly tools: ToolProcesses;
   readonly autostart = new Set<string>();
@@ -92,12 +93,9 @@ export class Machine implements ProcessHost {
   #onDiskSettled = (): void => this.#reconcileAgent();
   #restartAtThaw = false;
   #bootCount = 0;
-  #lastFedMs = 0;
-  #watchdogTimer: Scheduled | undefined;
   #ports: HostPorts;
   #random: Prng;
   #uuidOf: (guest: string) => string;
-  #onWatchdog = (): void => this.#watchdogDue();
 
   constructor(deps: MachineDependencies, ports: HostPorts, configFile: Configuration) {
     this.node = deps.node;
@@ -108,7 +106,7 @@ export class Machine implements ProcessHost {
     this.disk = deps.disk;
     this.storage = deps.storage;
     this.hypervisor = deps.hypervisor;
-    this.watchdogMs = deps.watchdogMs;
+    this.watchdog = new WatchdogFeeder(this, ports, deps.guard);
     this.memoryKib = deps.memoryKib;
     this.#random = deps.random;
     this.#uuidOf = deps.uuidOf;
@@ -175,12 +173,6 @@ export class Machine implements ProcessHost {
     return { kind: "observed", guests };
   }
 
-  feedWatchdog(): void {
-    if (this.watchdogMs === 0) return;
-    this.#lastFedMs = this.#ports.queue.nowMs;
-    this.#watchdogTimer ??= this.#ports.queue.after(this.watchdogMs, this.#onWatchdog, undefined);
-  }
-
   setPolicy(policy: readonly PromisedGuest[]): void {
     this.policy = policy;
     this.policyReceivedMs = Number.POSITIVE_INFINITY;
@@ -218,7 +210,7 @@ export class Machine implements ProcessHost {
       return;
     }
     this.clock.thaw(nowMs, blind);
-    this.#lastFedMs = nowMs;
+    this.watchdog.thaw();
     this.waking = true;
     this.hypervisor.setFrozen(false);
     this.waking = false;
@@ -295,6 +287,7 @@ export class Machine implements ProcessHost {
     this.deadMan = undefined;
     this.hypervisor.powerOff();
     this.tools.powerOff();
+    this.watchdog.powerOff();
     this.disk.powerLoss();
     for (const listener of this.onPowerOff) listener();
     this.feed = undefined;
@@ -311,25 +304,11 @@ export class Machine implements ProcessHost {
     this.#powered = true;
     this.#bootCount += 1;
     this.clock.reboot(this.#ports.queue.nowMs, bootedMs);
-    this.#lastFedMs = this.#ports.queue.nowMs;
     this.hypervisor.powerOn();
     this.#ports.log(this.name, "is up again");
     if (!this.member) return;
     this.#startDeadMan();
     for (const guest of this.autostart) this.hypervisor.call("start", guest, true, () => {});
     this.#reconcileAgent();
-  }
-
-  #watchdogDue(): void {
-    this.#watchdogTimer = undefined;
-    if (!this.#powered) return;
-    const { queue } = this.#ports;
-    const due = this.#lastFedMs + this.watchdogMs;
-    if (this.frozen || due > queue.nowMs + 0.001) {
-      this.#watchdogTimer = queue.at(Math.max(due, queue.nowMs + 10), this.#onWatchdog, undefined);
-      return;
-    }
-    this.#ports.log(this.name, "the watchdog device was not fed and resets the host");
-    this.#ports.resetHost(this.node);
   }
 }

@@ -8,6 +8,11 @@ interface Tool {
   isKilled: boolean;
 }
 
+interface ToolHost {
+  readonly frozen: boolean;
+  readonly watchdog: { wake(): void };
+}
+
 /** How long a killed process takes to exit. */
 const exitMs = 30;
 const sleepPollMs = 50;
@@ -15,11 +20,11 @@ const sleepPollMs = 50;
 export class ToolProcesses implements JobTools {
   /** While this is set, no tool exits. The assumptions allow that beyond a lease only with a watchdog device. */
   isStuck = false;
-  readonly #machine: { readonly frozen: boolean };
+  readonly #machine: ToolHost;
   readonly #queue: EventQueue;
   readonly #tools = new Set<Tool>();
 
-  constructor(machine: { readonly frozen: boolean }, queue: EventQueue) {
+  constructor(machine: ToolHost, queue: EventQueue) {
     this.#machine = machine;
     this.#queue = queue;
   }
@@ -27,7 +32,12 @@ export class ToolProcesses implements JobTools {
   start(job: string, forMs: number, onExit: Tool["onExit"]): void {
     const tool = { job, onExit, isKilled: false };
     this.#tools.add(tool);
+    this.#machine.watchdog.wake();
     this.#exitAfter(forMs, tool);
+  }
+
+  get hasAny(): boolean {
+    return this.#tools.size > 0;
   }
 
   has(job: string): boolean {

@@ -8,6 +8,7 @@ import { collectionMutants } from "./collection.ts";
 import { commandMutants } from "./commands.ts";
 import { dataMutants } from "./data.ts";
 import { directedMutants } from "./directed.ts";
+import { guardMutants } from "./guards.ts";
 import { guestMutants } from "./guest.ts";
 import { jobMutants } from "./jobs.ts";
 import { leaseExtenderMutants } from "./lease-extender.ts";
@@ -57,6 +58,7 @@ export const mutants: readonly Mutant[] = [
   ...lifetimeMutants,
   ...collectionMutants,
   ...outageMutants,
+  ...guardMutants,
 ];
 
 /** @throws RangeError if no mutant has this name */

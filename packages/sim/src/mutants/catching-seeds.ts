@@ -18,7 +18,6 @@ export const catchingSeeds: Readonly<Record<string, number>> = {
   "no-kill": 7,
   "no-quarantine": 8,
   "no-recheck": 8,
-  "no-watchdog": 8,
   "old-incarnation-is-awaited": 54,
   "one-life": 13,
   "operator-is-believed": 12,

@@ -1,3 +1,4 @@
+import { guardRules } from "@berth/claims";
 import { type DeadManCore, productionBuilds } from "../host/builds.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import { directedFleet } from "./directed-fleet.ts";
@@ -102,20 +103,7 @@ export const guestMutants: readonly Mutant[] = [
       seeds: 400,
       generatorOptions: { profile: "lan-watchdog", kinds: ["unkillable", "partition", "agent-stop", "deaf", "mute"] },
     },
-    { feedsWatchdog: () => true },
-  ),
-  mutant(
-    {
-      name: "no-watchdog",
-      weakens: "hypervisor processes that cannot be killed, and no watchdog device",
-      seeds: 200,
-      generatorOptions: {
-        profile: "lan",
-        timing: "adversarial",
-        kinds: ["unkillable", "partition", "agent-stop", "deaf", "mute"],
-      },
-    },
-    {},
+    { guard: { ...guardRules, givesVerdict: () => true } },
   ),
 ];
 
@@ -128,6 +116,11 @@ function inertDeadMan(): DeadManCore {
     step: (_event, now) => {
       nextWakeMs = now.bootMs + 100;
     },
-    takeReady: () => ({ act: [], feedWatchdog: true, notes: [], nextWakeMs }),
+    takeReady: () => ({
+      act: [],
+      verdict: { coversMs: nextWakeMs, untilMs: Number.POSITIVE_INFINITY },
+      notes: [],
+      nextWakeMs,
+    }),
   };
 }

@@ -46,6 +46,7 @@ export function buildsWith(changed: Partial<Rules>): Builds {
     standby: (ports) => new Standby(ports, rules),
     replicas: rules.replicas,
     jobs: rules.jobs,
+    guard: rules.guard,
   };
 }
 

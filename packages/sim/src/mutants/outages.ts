@@ -38,11 +38,11 @@ export const outageMutants: readonly Mutant[] = [
   mutant(
     {
       name: "reset-without-need",
-      weakens: "the watchdog device is not fed for a while after a pause, although every guest has stopped",
+      weakens: "the watchdog device is not fed after a pause, although every guest has stopped",
       seeds: 0,
       directed: [directedFleet([outage(15_000)], "lan-watchdog")],
     },
-    { builds: { ...productionBuilds, deadMan: () => buildsWith({ feedsWatchdog: starvesWatchdog() }).deadMan() } },
+    { builds: buildsWith({ guard: { ...productionRules.guard, givesVerdict: () => false } }) },
   ),
   withRules(
     {
@@ -95,13 +95,4 @@ export const outageMutants: readonly Mutant[] = [
 function resumesEveryNth(count: number): typeof productionRules.mayResume {
   let calls = 0;
   return (view) => productionRules.mayResume(view) && calls++ % count === 0;
-}
-
-/** Stops feeding the watchdog for 100 polls whenever a guest had to be stopped. */
-function starvesWatchdog(): typeof productionRules.feedsWatchdog {
-  let polls = 0;
-  return (unstopped) => {
-    polls = unstopped > 0 ? 100 : polls - 1;
-    return polls <= 0;
-  };
 }

@@ -1,4 +1,4 @@
-import { grantMs } from "@berth/claims";
+import { grantMs, guardRules } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import type { Fleet } from "../world/fleet.ts";
 import type { GuestSpec } from "../world/fleet-spec.ts";
@@ -59,7 +59,9 @@ export function failoverDeadlineMs(fleet: Fleet): number {
   const isFenced = fleet.members().some(isRefused);
   const isCloned = fleet.spec.faults.some(({ kind }) => kind === "clone");
   const minorityFenceMs = isFenced || isCloned ? leaseMs + (config?.profile.fenceMs ?? 0) : 0;
-  return leaseMs + minorityFenceMs * (isCloned ? 2 : 1) + 10_000 + answersMax * slowAnswerMs(fleet);
+  const waits = fleet.members().map(({ watchdog }) => (config ? guardRules.waitMs(watchdog.guard, config.profile) : 0));
+  const resetMs = Math.max(0, ...waits.filter(Number.isFinite));
+  return leaseMs + resetMs + minorityFenceMs * (isCloned ? 2 : 1) + 10_000 + answersMax * slowAnswerMs(fleet);
 }
 
 /** A failover takes about twenty syncs in a row, and as many again if hosts compete for a guest. */

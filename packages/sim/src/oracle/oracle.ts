@@ -35,6 +35,8 @@ export interface OracleTimes {
   readonly fenceMs: number;
   /** How long a guest may execute after its lease has expired: K, W, one poll and a kill, on the slowest clock. */
   readonly afterFenceMs: number;
+  /** By node number, for hosts with a fault that only a reset ends: how long after the lease their guard allows. */
+  readonly resetMs?: ReadonlyMap<number, number>;
   /** How long a guest may still execute after a thaw: one poll and K1, on the slowest clock. */
   readonly wakeGraceMs: number;
   /** The quarantine (D_A on the fastest clock) before a fence that was copied to a new voter set takes effect. */
@@ -274,6 +276,8 @@ export class Oracle {
     const machine = this.#machines[copy.node];
     const facts = this.#facts.get(copy.process.guest);
     if (machine === undefined || facts === undefined || facts.gossip || copy.exemption !== undefined) return;
+    // Such a host may execute the guest after its fence. The check for two copies still applies.
+    if (this.#times.resetMs?.has(copy.node) === true && this.claims.fencedInc(machine.identity) > 0) return;
     const { guest } = copy.process;
     const owner = this.claims.owner(guest)?.value;
     if (owner === undefined || !this.#owns(machine, guest)) {
@@ -325,7 +329,8 @@ export class Oracle {
   }
 
   #fenced(host: string, inc: number): void {
-    for (const machine of this.#machinesOf(host)) if (machine.powered) this.#checkFenced(machine, inc);
+    for (const machine of this.#machinesOf(host))
+      if (machine.powered && this.#times.resetMs?.has(machine.node) !== true) this.#checkFenced(machine, inc);
   }
 
   #checkFenced(machine: Machine, inc: number): void {
@@ -347,7 +352,8 @@ export class Oracle {
   /** Also schedules a check for the end of the lease and its grace period. A shortened lease brings it forward. */
   #checkDeadline(machine: Machine): void {
     const { nowMs } = this.#queue;
-    const end = this.leases.validUntilMs(machine.name) + this.#times.afterFenceMs;
+    const { afterFenceMs, resetMs } = this.#times;
+    const end = this.leases.validUntilMs(machine.name) + Math.max(afterFenceMs, resetMs?.get(machine.node) ?? 0);
     const late = this.#ownCopyOn(machine);
     if (late === undefined) return;
     if (nowMs > end) {

@@ -145,7 +145,8 @@ const exceptions: Causes = {
     const isStuck = [...machine.hypervisor.processes.values()].some(({ unkillable, isDying }) => unkillable || isDying);
     const { impairedMs, kernelWritesMs } = disruption.host;
     const { watchdogMs, stopMs } = oracle.profile;
-    return isStuck || Math.max(impairedMs, kernelWritesMs) > disruption.nowMs - watchdogMs - stopMs;
+    const resetMs = Math.max(watchdogMs + stopMs, Number(machine.watchdog.guard));
+    return isStuck || Math.max(impairedMs, kernelWritesMs) > disruption.nowMs - resetMs;
   },
 };
 

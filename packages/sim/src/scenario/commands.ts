@@ -1,4 +1,4 @@
-import { grantMs, profiles } from "@berth/claims";
+import { type Guard, grantMs, profiles } from "@berth/claims";
 import type { Fault } from "../faults/faults.ts";
 import { recoveryMs } from "../seeds/generate-fleet.ts";
 import {
@@ -60,12 +60,20 @@ class Draft {
   #memoryGib = 64;
   #blocksDatagrams = false;
   #isOrderly = false;
+  #hasPowerFence = false;
+  #guards: Record<number, Guard | "none"> = {};
   #hasStandby = true;
   #settings: NonNullable<FleetSpec["settings"]> = {};
   #guests: GuestSpec[] = [];
   #faults: Fault[] = [];
   #expectations: Expectation[] = [];
   #runMs = 60_000;
+
+  /** A profile that allows no time for a reset stands for hosts with `watchdog: none`. */
+  #defaultGuards(): Record<number, "none"> {
+    const nodes = profiles[this.#profile].watchdogMs > 0 ? 0 : this.#hosts + this.#witnesses + this.#spares;
+    return Object.fromEntries(Array.from({ length: nodes }, (_, node) => [node, "none"]));
+  }
 
   words(line: number, tokens: readonly string[]): Tokens {
     const guestOf = (name: string): number | undefined => {
@@ -101,6 +109,15 @@ class Draft {
         break;
       case "gib":
         this.#memoryGib = tokens.number();
+        break;
+      case "watchdog": {
+        const word = tokens.word();
+        const guard = word === "none" || word === "unguarded" ? word : Number.parseFloat(word) * 1_000;
+        for (const node of tokens.nodes()) this.#guards[node] = guard;
+        break;
+      }
+      case "power-fence":
+        this.#hasPowerFence = true;
         break;
       case "tcp-only":
         this.#blocksDatagrams = true;
@@ -144,6 +161,8 @@ class Draft {
     const spec: FleetSpec = {
       seed: this.#seed,
       profile: this.#profile,
+      guards: { ...this.#defaultGuards(), ...this.#guards },
+      hasPowerFence: this.#hasPowerFence,
       hosts: this.#hosts,
       witnesses: this.#witnesses,
       spares: this.#spares,

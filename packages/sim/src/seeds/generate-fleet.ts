@@ -6,6 +6,7 @@ import { withCommands } from "../faults/commands.ts";
 import { withData } from "../faults/data.ts";
 import { endOf, type Fault, type FaultBody, forEverMs } from "../faults/faults.ts";
 import { withFormerGuests } from "../faults/former-guests.ts";
+import { withGuards } from "../faults/guards.ts";
 import { withJobs } from "../faults/jobs.ts";
 import { withLostStores } from "../faults/lost-stores.ts";
 import { withMaintenance } from "../faults/maintenance.ts";
@@ -48,7 +49,16 @@ const sizes: readonly Size[] = [
   { hosts: 9, witnesses: 0, voters: [3, 5] },
 ];
 
-const profileNames: readonly ProfileName[] = ["fast", "fast", "lan", "lan", "lan", "lan-watchdog", "standard", "wan"];
+const profileNames: readonly ProfileName[] = [
+  "fast",
+  "fast",
+  "lan",
+  "lan",
+  "lan-guarded",
+  "lan-watchdog",
+  "standard",
+  "wan",
+];
 
 export function generateFleet(seed: number, given: GeneratorOptions = {}): FleetSpec {
   const options = given.mixed === true ? { ...randomOptions(seed), ...given } : given;
@@ -112,7 +122,8 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const whole = options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
   const sited = options.site === true ? withSiteShutdown(whole, window) : whole;
   const slowed = options.slow === true ? withSlowVoters(sited) : sited;
-  return options.resets === true ? withEventsAfterReset(slowed) : slowed;
+  const reset = options.resets === true ? withEventsAfterReset(slowed) : slowed;
+  return options.guards === true ? withGuards(reset, window) : reset;
 }
 
 function randomOptions(seed: number): GeneratorOptions {
@@ -134,6 +145,7 @@ function randomOptions(seed: number): GeneratorOptions {
     offlineChanges: Prng.stream(seed, "mix offline changes").chance(0.5),
     adoption: Prng.stream(seed, "mix adoption").chance(0.15),
     guestJobs: Prng.stream(seed, "mix jobs").chance(0.35),
+    guards: Prng.stream(seed, "mix guards").chance(0.5),
     stores: Prng.stream(seed, "mix stores").chance(0.1),
     replicas: Prng.stream(seed, "mix replicas").chance(0.15),
   };

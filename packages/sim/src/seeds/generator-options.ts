@@ -22,6 +22,7 @@ const additions = {
   stores: "hosts that lose only their storage",
   replicas: "replicated disks, whose links and disks fail",
   guestJobs: "guest commands whose jobs meet the other faults, and damaged files of jobs",
+  guards: "slow watchdog devices, unguarded hosts, a power fence, and a host whose agent and dead-man both hang",
   mixed: "each seed's own choice of the options above",
   names: "a deleted guest whose name is used again, and a host that is reinstalled with a new key",
   slow: "voters that stay slow while the last host fails",

@@ -1,4 +1,4 @@
-import type { HostInit, PromisedGuest } from "@berth/claims";
+import { type Guard, type HostInit, type PromisedGuest, softdogMs } from "@berth/claims";
 import type { DataSpec } from "../data/guest-data.ts";
 import type { Fault } from "../faults/faults.ts";
 import type { MirrorSpec } from "../replicas/mirror.ts";
@@ -14,6 +14,10 @@ export interface FleetSpec {
   readonly isOrderly?: boolean;
   /** Node numbers of the machines with `standby: false`. @default none */
   readonly withoutStandby?: readonly number[];
+  /** By node number: a device's timeout, no device, or `watchdog: none`. @default softdog */
+  readonly guards?: Readonly<Record<number, Guard | "none">>;
+  /** Whether a fence device can switch every host off. @default false */
+  readonly hasPowerFence?: boolean;
   readonly seed: number;
   readonly profile: ProfileName;
   /** Number of initial members with a hypervisor. Their node numbers start at 0. */
@@ -38,7 +42,7 @@ export interface FleetSpec {
   readonly settings?: Pick<HostInit, "powerUpWaitMs" | "balances" | "retentionMs" | "storeFailoverMs">;
 }
 
-export type ProfileName = "fast" | "lan" | "lan-watchdog" | "standard" | "wan";
+export type ProfileName = "fast" | "lan" | "lan-guarded" | "lan-watchdog" | "standard" | "wan";
 
 /**
  * `ordinary`: delays as measured. `adversarial`: each delay is either the shortest or the longest allowed, so that
@@ -100,6 +104,11 @@ export function idleGuests(count: number): GuestSpec[] {
     runsAlreadyOn: [],
     isIdle: true,
   }));
+}
+
+export function guardOf({ guards }: FleetSpec, node: number): Guard | undefined {
+  const guard = guards?.[node] ?? softdogMs;
+  return guard === "none" ? undefined : guard;
 }
 
 export function nodeCount(spec: FleetSpec): number {

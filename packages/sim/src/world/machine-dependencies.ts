@@ -7,7 +7,7 @@ import type { GuestDisk } from "../storage/guest-disk.ts";
 import { HostStorage, type StorageListener } from "../storage/host-storage.ts";
 import type { EventQueue } from "../time/event-queue.ts";
 import { Prng } from "../time/prng.ts";
-import { type FleetSpec, nodeName } from "./fleet-spec.ts";
+import { type FleetSpec, guardOf, nodeName } from "./fleet-spec.ts";
 import { uuidOf } from "./guest-uuid.ts";
 
 /** Clocks start at a random offset within this range. */
@@ -16,7 +16,6 @@ const hour = 3_600_000;
 export interface MachineEnvironment {
   readonly spec: FleetSpec;
   readonly queue: EventQueue;
-  readonly watchdogMs: number;
   /** Whether every libvirt call takes exactly its measured time. */
   readonly steadyHypervisors: boolean;
   readonly diskOf: (guest: string) => GuestDisk;
@@ -24,7 +23,7 @@ export interface MachineEnvironment {
 
 export function machineDependencies(
   node: number,
-  { spec, queue, watchdogMs, steadyHypervisors, diskOf }: MachineEnvironment,
+  { spec, queue, steadyHypervisors, diskOf }: MachineEnvironment,
   listener: DiskListener & HypervisorListener & StorageListener,
 ): MachineDependencies {
   const random = Prng.stream(spec.seed, `machine ${node}`);
@@ -47,7 +46,7 @@ export function machineDependencies(
     storage,
     hypervisor,
     random,
-    watchdogMs,
+    guard: guardOf(spec, node),
     memoryKib: (spec.memoryGib ?? 64) * 1024 * 1024,
     uuidOf: (guest) => uuidOf(diskOf(guest).name),
   };

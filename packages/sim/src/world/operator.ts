@@ -109,7 +109,7 @@ export class Operator {
     const fleet = this.#fleet;
     const config = fleet.oracle.claims.latestConfig();
     if (change !== this.#profileChanges || config === undefined || config.profile.name === name) return;
-    // Simulated hosts do not report their watchdog devices. Seeds draw only profiles that allow for them.
+    // Simulated hosts do not report their watchdog devices.
     const command = { kind: "change-profile", profile: name, ignore_watchdog: true, ...forceOf(options) } as const;
     const target = this.#anyAgent((machine) => this.#accepts(machine, command));
     const asked = target ?? fleet.members().find(({ isResponsive }) => isResponsive);

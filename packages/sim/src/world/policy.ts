@@ -43,6 +43,7 @@ export function promisedGuests(
       eligible: holds && reader.isHypervisor,
       ...(guest.guarded === true && !holds && { guarded: true }),
       ...(guest.fencesDisk === true && { diskFence: "command" }),
+      ...(spec.hasPowerFence === true && mode === "quorum" && { diskFence: "command", hasPowerFence: true }),
       ...(guest.replicas !== undefined && { acquiresDisks: true }),
       memoryKib: guest.memoryMib * 1024,
       ...guest.promise,

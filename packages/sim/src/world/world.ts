@@ -364,6 +364,14 @@ export class World implements Fleet {
         for (const machine of this.machines)
           if (machine.identity === host) machine.storage.fence(guest, spec.fenceExpiresLocks);
       },
+      fencePower: (host, inc) => {
+        for (const machine of this.machines) {
+          if (machine.identity !== host || !machine.powered || (machine.feed?.inc ?? 0) > inc) continue;
+          this.log(machine.name, "a fence device switches the host off");
+          machine.addOffReason(1);
+          this.queue.after(bootMs, (target: Machine) => target.addOffReason(-1), machine);
+        }
+      },
       fenceExpiresLocks: spec.fenceExpiresLocks === true,
       settings: spec.settings ?? {},
       move: (from, action, ended) => new Migration(this, this.random, this.machineAt(from), action, ended),
@@ -375,13 +383,12 @@ export class World implements Fleet {
   }
 
   #makeMachine(node: number, ports: HostPorts, config: Configuration): Machine {
-    const { spec, queue, profile } = this;
+    const { spec, queue } = this;
     const deps = machineDependencies(
       node,
       {
         spec,
         queue,
-        watchdogMs: profile.watchdogMs,
         steadyHypervisors: this.#steadyHypervisors,
         diskOf: (guest) => this.#diskOf(guest),
       },

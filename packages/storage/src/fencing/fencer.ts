@@ -7,6 +7,8 @@ import { runFenceAgent } from "./fence-agent.ts";
 export interface FenceTarget {
   readonly host: HostId;
   readonly inc: number;
+  /** The host may still execute the guest, so only switching it off counts. */
+  readonly needsPowerOff?: true | undefined;
 }
 
 export interface FenceRequest extends FenceTarget {

@@ -169,6 +169,7 @@ export const eventMeanings: Readonly<Record<string, Readonly<Record<string, stri
     STANDBY_STARTED: "The standby took over from an agent that has ended.",
     STARTED: "The dead-man started.",
     THAWED: "The frozen guest was thawed.",
+    OWNER_UNGUARDED: "A guest does not fail over, because its silent host has no watchdog device.",
     WATCHDOG_ARMED: "The dead-man stops while guests run, so the watchdog device stays armed.",
     WATCHDOG_STOPPED: "Guests cannot be stopped, so the watchdog device is no longer fed.",
   },

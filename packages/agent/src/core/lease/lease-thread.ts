@@ -7,12 +7,12 @@ import { write } from "node:fs";
 import { parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
 import type { ExtenderCommand, Extension, HostId } from "@berth/claims";
 import { LeaseExtender } from "@berth/claims/lease-keeper";
-import { replaceTmpfsFile } from "@berth/dead-man/tmpfs-file";
+import { publishExtension } from "@berth/dead-man/file-link";
 import { LeaseChannel } from "@berth/p2p/lease-channel/lease-channel";
 import { kernelReadings } from "@berth/runtime/clock/kernel-clocks";
 import type { ChannelEvent, ChannelSettings, ThreadData } from "./thread-messages.ts";
 
-const { identity, leasePath, endsStuckAgent, port } = workerData as ThreadData;
+const { identity, runDir, endsStuckAgent, port } = workerData as ThreadData;
 const notify = (event: ChannelEvent) => parentPort?.postMessage(event);
 /** A standby closes the port only once it has noticed this agent, so the first attempts to bind it may fail. */
 const rebind = { everyMs: 50, left: 60 };
@@ -34,7 +34,7 @@ const extender = new LeaseExtender({
   },
   report: (report) => port.postMessage(report),
   endAgent: () => void (endsStuckAgent && endStuckAgent()),
-  publish: (lease) => replaceTmpfsFile(leasePath, lease),
+  publish: (lease) => publishExtension(runDir, lease),
   send: (to, request) =>
     to === identity.self ? void setImmediate(sendToOwnVoter, to, request) : channel.send(to, request),
 });

@@ -20,10 +20,10 @@ export class LeaseWorker extends EventEmitter<LeaseWorkerEvents> {
   readonly #port;
   #reports: ExtenderReport[] = [];
 
-  constructor(identity: ChannelIdentity, leasePath: string, endsStuckAgent = false) {
+  constructor(identity: ChannelIdentity, runDir: string, endsStuckAgent = false) {
     super();
     const { port1, port2: port } = new MessageChannel();
-    const workerData: ThreadData = { identity, leasePath, endsStuckAgent, port };
+    const workerData: ThreadData = { identity, runDir, endsStuckAgent, port };
     const file = import.meta.url.endsWith(".ts") ? "./lease-thread.ts" : "./lease-thread.mjs";
     this.#port = port1;
     applyWorkerLimits();

@@ -5,7 +5,7 @@ import type { ChannelIdentity, ChannelPeer, Endpoint } from "@berth/p2p/lease-ch
 export interface ThreadData {
   readonly identity: ChannelIdentity;
   /** The file in the run directory through which the dead-man learns of a lease extension. */
-  readonly leasePath: string;
+  readonly runDir: string;
   /** Whether a stuck agent is killed, so that the standby keeps its lease. */
   readonly endsStuckAgent: boolean;
   /** Carries commands to the thread and reports back. */

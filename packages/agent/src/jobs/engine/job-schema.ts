@@ -11,7 +11,7 @@ const text = z.string();
 const count = z.int().nonnegative();
 
 export const ballotSchema = z.object({ round: count, host: text });
-export const runSchema = z.object({ inc: count, life: count });
+export const runSchema = z.object({ inc: count, life: count, guard: count.or(z.literal("unguarded")).optional() });
 export const caughtUpSchema = z.object({
   number: count,
   voters: z.array(z.object({ voter: text, host: text })).readonly(),

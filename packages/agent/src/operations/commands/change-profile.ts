@@ -1,6 +1,6 @@
 import { majority, type Profile, profiles } from "@berth/claims";
-import { watchdogSetUpCommand } from "@berth/dead-man/watchdog/watchdog-reset-time";
 import { refuseUnderStandby } from "@berth/fleet/membership/standby-refusal";
+import { levelOf } from "@berth/p2p/transport/protocol-names";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
@@ -58,29 +58,16 @@ function requireVoters(snapshot: AgentSnapshot, isForced: boolean): void {
   );
 }
 
-function requireWatchdogs(profile: Profile, members: readonly Reachability[], snapshot: AgentSnapshot): void {
-  if (profile.watchdogMs === 0 && snapshot.claims.config.profile.watchdogMs === 0) return;
-  const hypervisors = members.filter(({ member }) => member?.hypervisor === true);
-  const problems = hypervisors.flatMap((host) => watchdogProblem(profile, host, snapshot) ?? []);
+/** @until 0.7.0: the claims of release 0.5.0 do not state its device's timeout, so the profile must allow for that. */
+function requireWatchdogs(profile: Profile, members: readonly Reachability[], { watchdogs }: AgentSnapshot): void {
+  const problems = members.flatMap(({ host, self, peer }) => {
+    const { state = "absent", timeoutMs = 1 } = watchdogs?.get(host) ?? {};
+    const isTooSlow = state !== "absent" && timeoutMs > profile.watchdogMs;
+    return isTooSlow && !self && levelOf(peer?.features ?? []) < 6 ? host : [];
+  });
   if (problems.length === 0) return;
-  const need =
-    profile.watchdogMs === 0
-      ? "allows no time for a watchdog device"
-      : `needs a watchdog device that resets each host within ${profile.watchdogMs / 1000} s`;
-  const repair =
-    profile.watchdogMs === 0 ? "see `watchdog` in the configuration" : `run \`${watchdogSetUpCommand}\` on those hosts`;
   throw refusal(
-    `profile ${profile.name} ${need}: ${problems.join("; ")}`,
-    `Choose another profile, or ${repair}. With --ignore-watchdog, a guest that cannot be killed may run on after its failover.`,
+    `profile ${profile.name} allows too little time for the watchdog device of ${problems.join(", ")}`,
+    "Choose another profile, or upgrade Berth there first. With --ignore-watchdog, a guest that cannot be killed may run on after its failover.",
   );
-}
-
-function watchdogProblem({ watchdogMs }: Profile, { host, isReachable }: Reachability, { watchdogs }: AgentSnapshot) {
-  const report = isReachable ? watchdogs?.get(host) : undefined;
-  if (report === undefined) return `the device of ${host} is unknown`;
-  if (watchdogMs === 0) return report.state === "absent" ? undefined : `${host} has one`;
-  if (report.state === "absent") return `${host} has none`;
-  if (report.state !== "fed") return `the device of ${host} does not work`;
-  const { timeoutMs = 0 } = report;
-  return timeoutMs > watchdogMs ? `the device of ${host} waits ${timeoutMs / 1000} s` : undefined;
 }

@@ -15,9 +15,11 @@ export const confirmDead = operation({
     const { snapshot, strict } = context;
     const upToInc = predecessorOf(host, snapshot) ?? previousBootOf(host, snapshot);
     const previous_boot = upToInc !== undefined;
-    // Removing a host does not end its pins, so it need not be a member any more.
-    const hasPins = snapshot.claims.guests.some(({ pinnedTo }) => pinnedTo === host);
-    if (!previous_boot) requireUnreachable(host, { ...context, strict: strict && !hasPins });
+    // Removing a host does not end its pinned or unguarded claims, so it need not be a member any more.
+    const isAwaited = snapshot.claims.guests.some(
+      ({ pinnedTo, mayRunOn }) => pinnedTo === host || (mayRunOn?.host === host && mayRunOn.reason === "unguarded"),
+    );
+    if (!previous_boot) requireUnreachable(host, { ...context, strict: strict && !isAwaited });
     if (strict) requireQuorum(snapshot);
     const waiting = snapshot.claims.guests.filter(({ awaitedHost }) => awaitedHost === host && !previous_boot);
     const guests = [...guestsClaimedBy(host, snapshot), ...waiting].map(({ guest }) => guest);

@@ -10,6 +10,7 @@ import type { FindingItem } from "../items/status-items.ts";
 import { damagedBackups, exposedBackups, overdueBackups } from "./backup-findings.ts";
 import { mayRunNowhere, runsNowhere } from "./failover-findings.ts";
 import type { FindingInput, FindingRule } from "./finding.ts";
+import * as guards from "./guard-findings.ts";
 import * as guests from "./guest-findings.ts";
 import * as holds from "./hold-findings.ts";
 import * as hosts from "./host-findings.ts";
@@ -373,6 +374,18 @@ export const findingRules = {
     title: "Clocks differ",
     whatToDo: "Synchronize the clocks with NTP. Leases do not depend on them; join tokens and event times do.",
     find: network.skewedClocks,
+  },
+  HOST_UNGUARDED: {
+    level: "note",
+    title: "Hosts without automatic failover",
+    whatToDo: "Give each a watchdog device or a power fence. `watchdog: none` accepts that a guest may run twice.",
+    find: guards.unguardedHosts,
+  },
+  GUARD_INCOMPLETE: {
+    level: "note",
+    title: "The guard is incomplete",
+    whatToDo: "Upgrade the remaining hosts. Until then, a guest of a hung host may run twice.",
+    find: guards.incompleteGuard,
   },
   PROMISE_WEAKENED: {
     level: "note",

@@ -1,6 +1,5 @@
-import { type HostEvent, type Now, profiles } from "@berth/claims";
+import type { HostEvent, Now } from "@berth/claims";
 import type { DeadManHeartbeat, DeadManLink, DeadManLiveness } from "@berth/dead-man/dead-man-link";
-import { watchdogSetUpCommand } from "@berth/dead-man/watchdog/watchdog-reset-time";
 import type { HostClock } from "@berth/runtime/clock/host-clock";
 
 export class DeadManMonitor {
@@ -39,12 +38,13 @@ export class DeadManMonitor {
     this.#sign = "alive";
     this.#heartbeat = sign.heartbeat;
     this.#aliveAt = now;
-    const { watchdog, expiredMs, frozen = [], undoneResumes } = sign.heartbeat;
+    const { guard, isArmed = false, expiredMs, frozen = [], undoneResumes } = sign.heartbeat;
     const surrendered = frozen.flatMap((each) => (each.surrendered ? each.guest : []));
     const stopped = expiredMs === undefined ? {} : { stoppedMs: expiredMs };
     return {
       kind: "dead-man-alive",
-      watchdog: watchdog === "fed",
+      ...(guard !== undefined && { guard }),
+      isArmed,
       ...stopped,
       frozen: frozen.map(({ guest }) => guest),
       ...(surrendered.length > 0 && { surrendered }),
@@ -52,8 +52,8 @@ export class DeadManMonitor {
     };
   }
 
-  /** Lists the ways in which the dead-man's state weakens fencing. @param watchdogMs W of the timing profile */
-  degraded(watchdogMs: number): readonly string[] {
+  /** Lists the ways in which the dead-man's state weakens fencing. */
+  degraded(): readonly string[] {
     const heartbeat = this.#heartbeat;
     const reasons: string[] = [];
     if (this.#sign === "absent") reasons.push("the dead-man is not running: no guest is started or resumed");
@@ -63,27 +63,10 @@ export class DeadManMonitor {
     reasons.push(...heartbeat.degraded);
     if (this.#sign === "alive" && !heartbeat.libvirtUp)
       reasons.push("the dead-man has no hypervisor connection: it can kill guests but not pause them");
-    const { watchdog, watchdogTimeoutMs } = heartbeat;
-    if (watchdog === "absent")
-      reasons.push(
-        "no watchdog device: a hypervisor process that cannot be killed keeps running after the lease expires",
-      );
-    if (watchdog === "failed") reasons.push("the watchdog device cannot be fed");
-    if (watchdogTimeoutMs !== undefined && watchdogTimeoutMs > watchdogMs)
-      reasons.push(
-        `the watchdog device's timeout is ${watchdogTimeoutMs} ms, longer than the ${watchdogMs} ms that the fleet's profile allows: ${remedyFor(watchdogTimeoutMs, watchdogMs)}`,
-      );
+    if (heartbeat.watchdog === "absent" && heartbeat.guard === undefined)
+      reasons.push("`watchdog: none`: its guests fail over although nothing stops them if the host hangs");
     return reasons;
   }
-}
-
-function remedyFor(resetMs: number, allowedMs: number): string {
-  const { name, watchdogMs } = profiles["lan-watchdog"];
-  const steps = [
-    ...(resetMs > watchdogMs ? [`\`${watchdogSetUpCommand}\` on the host`] : []),
-    ...(allowedMs < watchdogMs ? [`\`berth fleet profile ${name}\``] : []),
-  ];
-  return `run ${steps.join(", and then ")}`;
 }
 
 /** How long the protocol considers the dead-man alive after a heartbeat. The dead-man polls ten times a second. */

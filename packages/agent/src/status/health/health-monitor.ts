@@ -9,13 +9,14 @@ import type { LagMonitor } from "./lag-monitor.ts";
 
 interface Dependencies
   extends Pick<HostContext, "home" | "clock" | "network" | "eventLog" | "events" | "domains" | "ownership"> {
-  readonly protocol: Pick<ProtocolLoop, "handle" | "config">;
+  readonly protocol: Pick<ProtocolLoop, "handle">;
   readonly membership: Membership;
   readonly hypervisors: Pick<HostHypervisors, "unwatched">;
   readonly deadMan: DeadManMonitor;
   readonly lag: Pick<LagMonitor, "degraded">;
 }
 
+const armingPolls = 20;
 const deadManStates = {
   silent: "not responding",
   absent: "not running",
@@ -32,31 +33,32 @@ export class HealthMonitor implements Service {
     ["frozen", ""],
     ["lease", false],
   ]);
+  #armingTimer: NodeJS.Timeout | undefined;
   #cloned: ReadonlySet<HostId> = new Set();
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
   }
 
+  stop(): void {
+    clearTimeout(this.#armingTimer);
+  }
+
   get degraded(): readonly string[] {
-    const { home, protocol, membership, hypervisors, deadMan, lag } = this.#deps;
+    const { home, membership, hypervisors, deadMan, lag } = this.#deps;
     const unwatched = (uri: string) =>
       `the dead-man does not monitor ${uri}: if the agent fails, guests there keep running after the lease expires`;
     return [
       ...(membership.isRemoved ? [this.#removedText()] : []),
-      ...(home.hypervisor ? deadMan.degraded(protocol.config.profile.watchdogMs) : []),
+      ...(home.hypervisor ? deadMan.degraded() : []),
       ...(home.hypervisor ? hypervisors.unwatched.map(unwatched) : []),
       ...lag.degraded,
     ];
   }
 
   tick(): void {
-    const { clock, protocol, ownership, membership, deadMan, domains, network, eventLog } = this.#deps;
-    const heartbeat = deadMan.poll(clock);
-    if (heartbeat !== undefined) {
-      this.#deps.events.emit("dead-man-polled", heartbeat.surrendered ?? []);
-      protocol.handle(heartbeat);
-    }
+    const { ownership, membership, deadMan, domains, network, eventLog } = this.#deps;
+    this.#readHeartbeat();
     const frozen = deadMan.heartbeat?.frozen?.map(({ guest }) => guest) ?? [];
     if (this.#changed("frozen", frozen.join("\n"))) this.#deps.events.emit("frozen-guests-changed", frozen);
     if (this.#changed("membership", membership.isRemoved) && membership.isRemoved)
@@ -69,6 +71,24 @@ export class HealthMonitor implements Service {
     for (const clone of clones)
       if (!this.#cloned.has(clone.host)) eventLog.write({ level: "alarm", code: "HOST_CLONED", ...clone });
     this.#cloned = new Set(clones.map(({ host }) => host));
+  }
+
+  #readHeartbeat(): void {
+    const { clock, protocol, deadMan, events } = this.#deps;
+    const heartbeat = deadMan.poll(clock);
+    if (heartbeat === undefined) return;
+    events.emit("dead-man-polled", heartbeat.surrendered ?? []);
+    protocol.handle(heartbeat);
+  }
+
+  /** A host's first guest waits until the watchdog device is armed, which takes less than a tick. */
+  awaitArming(polls = armingPolls): void {
+    clearTimeout(this.#armingTimer);
+    if (polls === 0 || this.#deps.deadMan.heartbeat?.isArmed !== false) return;
+    this.#armingTimer = setTimeout(() => {
+      this.#readHeartbeat();
+      this.awaitArming(polls - 1);
+    }, this.tickMs / armingPolls);
   }
 
   /** Stores a subject's state and returns whether it changed. The first value does not count as a change. */

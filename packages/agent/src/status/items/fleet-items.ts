@@ -134,6 +134,14 @@ export interface HostItem {
   readonly cpus: number | null;
   readonly weight: number | null;
   readonly release: string | null;
+  /**
+   * What ends the host's guests if it hangs. `watchdog`: a device resets it. `unguarded`: nothing does, so its guests
+   * fail over only after a power fence or `confirm-dead`. `none`: it has `watchdog: none`. `outdated`: its release
+   * neither states nor honors a guard. Absent if unknown, and for a host that runs no guests.
+   */
+  readonly guard?: "watchdog" | "unguarded" | "none" | "outdated";
+  /** A fence device can switch the unguarded host off. */
+  readonly power_fence?: true;
   readonly policy_digest: string | null;
   readonly policy_problem?: string;
   readonly config_number: number | null;

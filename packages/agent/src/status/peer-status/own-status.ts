@@ -102,7 +102,8 @@ export class OwnStatus {
   #watchdog(): NoticeOf<"watchdog"> | undefined {
     const { heartbeat } = this.#sources.deadMan;
     if (heartbeat === undefined) return undefined;
-    const { watchdog: state, watchdogTimeoutMs: timeoutMs } = heartbeat;
+    const { watchdog, guard, watchdogTimeoutMs: timeoutMs } = heartbeat;
+    const state = guard === "unguarded" ? "failed" : watchdog;
     return { kind: "watchdog", state, ...(timeoutMs !== undefined && { timeoutMs }) };
   }
 

@@ -147,6 +147,8 @@ function mayRunText(reason: RunReason, host: HostId, inc: number): string {
       return `${host} may still run it: no fence stops a pinned guest`;
     case "unconfined":
       return `${host} may still run it: no fence stops a guest in gossip mode`;
+    case "unguarded":
+      return `${host} may still run it, because it has no watchdog device; if it is off, run \`berth confirm-dead ${host}\``;
     case "hold":
       return `${host} may still run it: a hold or a planned restart has extended its lease`;
     case "extension":

@@ -1,6 +1,8 @@
 /** Builds the items for hosts, peers and claims. A field that a host never reported is null, never a guess. */
+
 import type { HostId } from "@berth/claims";
 import { hostHold } from "@berth/fleet/membership/holds";
+import { levelOf } from "@berth/p2p/transport/protocol-names";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ClaimItem, HostItem, PeerItem } from "../items/status-items.ts";
 import { admissionOf } from "./admission.ts";
@@ -88,11 +90,25 @@ function hostItem(reachability: Reachability, snapshot: AgentSnapshot): Omit<Hos
     incarnation: self ? snapshot.claims.inc : (advert?.inc ?? null),
     memory_free_bytes: free.kind === "known" ? free.kib * 1024 : null,
     weight: advert?.weight ?? null,
+    ...guardOf(reachability, snapshot),
     ...factsOf(host, snapshot),
     clock_offset_seconds: clockOffset(host, snapshot),
     addresses: member?.addresses ?? peer?.member.addresses ?? [],
     age_seconds: ageMs === undefined ? null : seconds(ageMs),
   };
+}
+
+function guardOf(
+  { host, self, member, peer }: Reachability,
+  snapshot: AgentSnapshot,
+): Pick<HostItem, "guard" | "power_fence"> {
+  if (member?.hypervisor === false || member?.role === "observer") return {};
+  // @until 0.7.0
+  if (!self && peer !== undefined && peer.features.length > 0 && levelOf(peer.features) < 6)
+    return { guard: "outdated" };
+  const state = snapshot.watchdogs?.get(host)?.state;
+  if (state === "failed") return { guard: "unguarded", ...(snapshot.canPowerOff?.(host) && { power_fence: true }) };
+  return state === undefined ? {} : { guard: state === "absent" ? "none" : "watchdog" };
 }
 
 /** Whether a host has a lease. Null for a witness, which needs none, and for a host that has not reported it. */

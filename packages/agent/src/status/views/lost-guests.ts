@@ -29,7 +29,9 @@ export function failoverObstacles(
   return new Map(
     [...owners].map(([guest, owner]) => {
       const mayRun = known.get(guest)?.view?.mayRunOn;
-      const needsConfirmation = mayRun && mayRun.reason !== "unconfined" && snapshot.needsConfirmation?.(guest, owner);
+      const needsConfirmation =
+        (mayRun?.reason === "unguarded" && !snapshot.canPowerOff?.(owner)) ||
+        (mayRun && mayRun.reason !== "unconfined" && snapshot.needsConfirmation?.(guest, owner));
       const obstacles: Obstacles = {
         ...(places.get(guest)?.lacksMemory && { lacks_memory: true }),
         ...(needsConfirmation && { needs_confirmation: true }),

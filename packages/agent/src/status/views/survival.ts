@@ -61,6 +61,8 @@ export function survivalJudge(status: SurvivalInput): (copy: GuestItem) => Survi
     const lack = own?.no_room_for;
     if (lack?.largest === name || missing.get(name)?.lacks_memory)
       return no("memory", "no other host has enough memory");
+    if (mode !== "gossip" && own?.guard === "unguarded" && !own.power_fence)
+      return no("confirmation", "its host has no watchdog device, so it starts only once that is confirmed dead");
     if (missing.get(name)?.needs_confirmation)
       return no("confirmation", "it starts only once its host is confirmed dead (disk_fence)");
     if (ready.length === 0) return { verdict: "unknown", reason: `no answer from ${listed(unknown, 1)}` };

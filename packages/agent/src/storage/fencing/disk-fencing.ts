@@ -77,6 +77,10 @@ export class DiskFencing implements Service {
     return (disks.length > 0 ? disks : [undefined]).some((disk) => coverage.levels(disk, from).length === 0);
   }
 
+  canPowerOff(host: HostId): boolean {
+    return this.#config.devices.some(({ cuts, hosts }) => cuts === "power" && Object.hasOwn(hosts, host));
+  }
+
   describe(guest: GuestId): readonly string[] {
     const { coverage, disks } = this.#storageOf(guest);
     return describeProtection(disks, this.#deps.agent, coverage);
@@ -91,7 +95,10 @@ export class DiskFencing implements Service {
       deadlineMs: performance.now() + diskFenceMs,
       isNeeded: (level) => this.#isNeeded(target, guest, level),
     };
-    const methods = await this.#fenceWrites(coverage, disks, request, guest);
+    // The levels for an unknown disk are those that cut the power.
+    const methods = target.needsPowerOff
+      ? [await this.#runLevels(coverage.levels(undefined, host), request)]
+      : await this.#fenceWrites(coverage, disks, request, guest);
     const freed = await this.#freeLocks(coverage.lockReleasers(disks, host), request, guest);
     const text =
       methods.length > 0

@@ -16,7 +16,7 @@ import { avoidsUntilMs, claimObstacle, mayClaim } from "./candidates.ts";
 import { silenceDueMs, verifyClaim, verifyDueMs } from "./claim-verification.ts";
 import { freshMs, isFresh, runsElsewhere } from "./copies.ts";
 import { awaitsReport } from "./first-claim.ts";
-import { awaitsPinnedOwner } from "./pinned-elsewhere.ts";
+import { awaitsPinnedOwner, awaitsUnguardedOwner } from "./pinned-elsewhere.ts";
 import { fitsWithoutPlan, isOwnTurn, noteOccupied } from "./planning.ts";
 import { excludes, obstacleOn, ownObstacle } from "./readiness.ts";
 import { awaitsRenamedCopy } from "./renamed-copies.ts";
@@ -41,6 +41,7 @@ export function evaluateAbsent(context: ControllerContext, g: GuestState, promis
   if (
     awaitsPinnedOwner(context, g, dueMs, now) ||
     isOwnedElsewhere(context, g, promise, silentMs, now) ||
+    awaitsUnguardedOwner(context, g, dueMs, now) ||
     awaitsReport(context, g, promise, now) ||
     awaitsRenamedCopy(context, g, promise, now) ||
     awaitsPool(context, g, promise, now)

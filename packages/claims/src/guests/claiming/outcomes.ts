@@ -7,6 +7,7 @@ import { setClaim } from "../claim-change.ts";
 import type { ControllerContext } from "../context.ts";
 import { exemptFromCordon } from "../leaving/drain-terms.ts";
 import { onDiskOutcome } from "../running/added-disks.ts";
+import { onGuardWritten } from "../running/guarding.ts";
 import { onPinWritten } from "../running/pinning.ts";
 import { onVersionConfirmed } from "../running/state-record.ts";
 import { requireObservation } from "../state/action.ts";
@@ -87,6 +88,7 @@ function onChosen(
   if (intent === "refresh") {
     noteMayHaveMissedStop(g, false);
     onPinWritten(context, g, value, now);
+    onGuardWritten(context, g, value);
     const isCurrent = areRunsEqual(value.run, ownedClaim(g)?.run ?? value.run);
     if (isCurrent) onVersionConfirmed(context, g);
     if (!isCurrent) refreshAt(g, now.bootMs);

@@ -1,4 +1,4 @@
-/** Handles a pinned claim that this host does not hold (protocol, step 23). */
+/** Handles a pinned or unguarded claim that this host does not hold (protocol, steps 23 and 27). */
 
 import type { Now } from "../../base/time.ts";
 import type { GuestId } from "../../base/types.ts";
@@ -6,6 +6,8 @@ import { pinRetryMs } from "../../claimant/on-prepare-reply.ts";
 import type { RegisterValue } from "../../formats/registers.ts";
 import { setClaim } from "../claim-change.ts";
 import { type ControllerContext, stateOf } from "../context.ts";
+import { unguardedText } from "../running/disk-fence.ts";
+import { hasUnguardedOwner } from "../running/guarding.ts";
 import { learnFromRegister } from "../state/known-claim.ts";
 import { setPhase } from "../state/phase.ts";
 import { type GuestState, isActive } from "../state.ts";
@@ -25,16 +27,38 @@ export function awaitsPinnedOwner(context: ControllerContext, g: GuestState, due
       ? ""
       : `, where it may be running; if that machine is off, \`berth confirm-dead ${owner}\` ends the pin`;
   setPhase(g, "idle", `pinned to ${machine}${remedy}`);
+  rereadRegister(context, g, dueMs, now);
+  return true;
+}
+
+/** Returns true, and sets the guest's phase, if only the guard that its owner lacks keeps it from failing over. */
+export function awaitsUnguardedOwner(context: ControllerContext, g: GuestState, dueMs: number, now: Now): boolean {
+  const owner = g.known?.owner;
+  if (!owner || dueMs > now.bootMs || g.promise?.wanted === "down" || !hasUnguardedOwner(context, g, now)) return false;
+  const why = unguardedText(owner);
+  if (g.reasonCode !== "OWNER_UNGUARDED")
+    context.outbox.log({
+      level: "alarm",
+      code: "OWNER_UNGUARDED",
+      guest: g.guest,
+      host: owner,
+      text: `${g.guest}: ${why}`,
+    });
+  setPhase(g, "idle", why, "OWNER_UNGUARDED");
+  rereadRegister(context, g, dueMs, now);
+  return true;
+}
+
+/** The owner may have changed its claim just before it fell silent. */
+function rereadRegister(context: ControllerContext, g: GuestState, dueMs: number, now: Now): void {
   context.ignoreDeadMan(g);
-  if (g.promise?.eligible !== true) return true;
-  // The owner may have removed the pin just before it fell silent.
+  if (g.promise?.eligible !== true) return;
   const readMs = Math.min(
     Math.max(dueMs, g.lastVerifiedMs + pinRetryMs, g.nextTryMs),
     verifyDueMs(context, g) ?? Number.POSITIVE_INFINITY,
   );
   if (readMs <= now.bootMs) verifyClaim(context, g, now);
   else context.wakeGuest(g, readMs);
-  return true;
 }
 
 /** Advertises a pin that a claim of another name has met, so that its owner releases it if the guest is gone. */

@@ -20,21 +20,22 @@ import type { GuestState } from "../state.ts";
 /** Fences the next former owner from the guest's disks, if required. Returns true while the start must wait. */
 export function fenceDisks(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   const remaining = unfencedOwners(context, g, promise, now);
-  const [next] = remaining;
-  if (next === undefined || promise.diskFence === undefined || context.rules.startsUnfenced(remaining.length))
-    return false;
-  const { host, inc } = next;
-  if (promise.diskFence === "command") {
+  const next = remaining.find(({ needsPowerOff }) => needsPowerOff || promise.diskFence !== undefined);
+  if (next === undefined || context.rules.startsUnfenced(remaining.length)) return false;
+  const { host } = next;
+  if (next.needsPowerOff ? promise.hasPowerFence : promise.diskFence === "command") {
     setPhase(g, "starting", `fencing ${host} from its disks (disk_fence)`);
     beginAction(
       context,
       g,
-      { kind: "fence-disk", host, inc, why: `${host} ran the guest and may still have writes in flight` },
+      { kind: "fence-disk", ...next, why: `${host} ran the guest and may still have writes in flight` },
       now,
     );
     return true;
   }
-  const why = `${host} may still have writes in flight; \`berth confirm-dead ${host}\` lets it start (disk_fence)`;
+  const why = next.needsPowerOff
+    ? unguardedText(host)
+    : `${host} may still have writes in flight; \`berth confirm-dead ${host}\` lets it start (disk_fence)`;
   if (g.startProblem !== why)
     context.outbox.log({ level: "alarm", code: "DISK_FENCE_WAITS", guest: g.guest, host, text: `${g.guest}: ${why}` });
   noteStartBlocked(g, why);
@@ -42,10 +43,15 @@ export function fenceDisks(context: ControllerContext, g: GuestState, promise: P
   return true;
 }
 
+export function unguardedText(host: HostId): string {
+  return `${host} has no watchdog device, and may still run it; if that host is off, \`berth confirm-dead ${host}\` lets it start`;
+}
+
 /** Whether the start of an owned guest waits for an operator to confirm that a former owner is off. */
 export function awaitsConfirmation(g: GuestState): boolean {
-  const isUnfenced = (ownedClaim(g)?.run ?? noRun).unfenced.length > 0;
-  return isUnfenced && g.phase === "starting" && g.promise?.diskFence === "confirmed";
+  const { diskFence, hasPowerFence } = g.promise ?? {};
+  const needsOperator = ({ needsPowerOff }: Unfenced) => (needsPowerOff ? !hasPowerFence : diskFence === "confirmed");
+  return g.phase === "starting" && (ownedClaim(g)?.run ?? noRun).unfenced.some(needsOperator);
 }
 
 /** Removes the former owners that are cut off from the claim, and returns the others. */
@@ -57,7 +63,7 @@ export function unfencedOwners(
 ): readonly Unfenced[] {
   const hosts = (ownedClaim(g)?.run ?? noRun).unfenced;
   const tracksFormerOwners = promise.diskFence !== undefined || promise.acquiresDisks === true;
-  const remaining = tracksFormerOwners ? hosts.filter((host) => !isCutOff(context, host)) : [];
+  const remaining = hosts.filter((host) => (tracksFormerOwners || host.needsPowerOff) && !isCutOff(context, host));
   if (remaining.length < hosts.length) setUnfenced(context, g, remaining, now);
   return remaining;
 }

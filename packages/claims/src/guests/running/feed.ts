@@ -1,7 +1,7 @@
 /** Builds the dead-man's file, which lists the guests that must stop when the lease expires (protocol, step 4). */
 
 import type { DeadManFeed, DeadManTimes, FeedGuest } from "../../base/ready.ts";
-import type { Deadline } from "../../base/time.ts";
+import type { Deadline, Now } from "../../base/time.ts";
 import type { ControllerContext } from "../context.ts";
 import { isSurrendering } from "../leaving/lost-store.ts";
 import { ownedClaim } from "../state/claim.ts";
@@ -21,9 +21,12 @@ export function buildFeed(
   context: ControllerContext,
   bootId: string,
   earlier: DeadManFeed | undefined,
+  now: Now,
 ): DeadManFeed | undefined {
-  const deadline = context.holder.validUntil ?? passedDeadline;
-  const times = deadManTimes(context);
+  const { here, holder } = context;
+  const deadline = holder.validUntil ?? passedDeadline;
+  here.leaseEndMs = holder.validUntil?.bootMs ?? Math.min(here.leaseEndMs, now.bootMs);
+  const times = { ...deadManTimes(context), ...(deadline === passedDeadline && { endedMs: here.leaseEndMs }) };
   const { inc } = context.holder.identity;
   if (!context.here.policySeen || !context.here.observedOnce) {
     // Without a file, the dead-man stops the guests that the store owns, and kills the tools of every job. A host that
@@ -32,14 +35,14 @@ export function buildFeed(
     if (earlier === undefined) return isNew ? { bootId, inc, deadline, ...times, guests: [] } : undefined;
     // Once fenced, drop `owned` without awaiting the list of domains: frozen guests can block the hypervisor forever.
     const guests = context.holder.isFenced ? earlier.guests.map(({ owned: _, ...guest }) => guest) : earlier.guests;
-    return { ...earlier, ...times, inc, deadline, guests };
+    return { bootId, inc, deadline, ...times, guests };
   }
   const guests: FeedGuest[] = [];
   for (const g of context.all.values()) {
     if (!isProtected(context, g)) continue;
     guests.push(feedGuest(context, g));
   }
-  return { bootId, inc, deadline, killMs: times.killMs, stopMs: times.stopMs, pollMs: times.pollMs, guests };
+  return { bootId, inc, deadline, ...times, guests };
 }
 
 function deadManTimes({ rules, holder, membership, here }: ControllerContext): DeadManTimes {
@@ -48,6 +51,7 @@ function deadManTimes({ rules, holder, membership, here }: ControllerContext): D
   here.deadManTimes = {
     killMs: rules.deadManMs(before.killMs, profile.killMs, holder.wasGrantedByCurrent),
     stopMs: rules.deadManMs(before.stopMs, profile.stopMs, holder.wasGrantedByCurrent),
+    watchdogMs: rules.deadManMs(before.watchdogMs ?? 0, profile.watchdogMs, holder.wasGrantedByCurrent),
     pollMs: rules.deadManMs(before.pollMs, profile.pollMs, holder.wasGrantedByCurrent),
   };
   return here.deadManTimes;
@@ -58,7 +62,7 @@ function deadManTimes({ rules, holder, membership, here }: ControllerContext): D
  * process. Exempt are guests with a chosen pin or `on_isolated: run`, and guests that predate Berth and are being
  * adopted, until their claim is proposed.
  */
-function isProtected(context: ControllerContext, g: GuestState): boolean {
+export function isProtected(context: ControllerContext, g: GuestState): boolean {
   const { rules } = context;
   if (g.claim.is !== "owned" && g.arrival === undefined && g.observed === undefined) return false;
   if (ownedClaim(g)?.pinState !== undefined)

@@ -20,6 +20,7 @@ import { noteExecuted } from "../state/runs.ts";
 import { effectivePromise, type GuestState, isActive, isUnknown } from "../state.ts";
 import { fenceDisks, forgetFormerOwners } from "./disk-fence.ts";
 import { isFrozen, setFrozenPhase } from "./frozen.ts";
+import { guardAwaited, reviewGuard } from "./guarding.ts";
 import { isolate } from "./isolation.ts";
 import { hasJobPause } from "./job-pauses.ts";
 import { noteDiskRecovered, staysPaused } from "./pauses.ts";
@@ -131,7 +132,8 @@ export function refusesExecution(context: ControllerContext, guest: GuestId, now
   const promise = g && effectivePromise(g);
   const owned = g !== undefined && hasCurrentClaim(context, g);
   const leased = promise !== undefined && isEntitled(context, promise, now);
-  if (context.rules.mayResume({ leased, owned, deadManAlive: deadManAlive(context.here, now) })) return undefined;
+  if (context.rules.mayResume({ leased, owned, deadManAlive: deadManAlive(context.here, now) }))
+    return g && guardAwaited(context, g);
   if (!owned) return "this host no longer has its claim";
   return leased ? "the dead-man is not responding" : "this host has no lease";
 }
@@ -152,6 +154,7 @@ function dropStaleCopy(context: ControllerContext, g: GuestState, now: Now): boo
 
 function refresh(context: ControllerContext, g: GuestState, now: Now): void {
   if (isInGossipMode(g)) return;
+  reviewGuard(context, g, now);
   if (g.nextRefreshMs <= now.bootMs) {
     scheduleRefresh(g, now);
     const run = ownedClaim(g)?.run;
@@ -199,6 +202,7 @@ function start(context: ControllerContext, g: GuestState, promise: PromisedGuest
     return;
   }
   if (fenceDisks(context, g, promise, now)) return;
+  if (promise.startsRunning === true && awaitsGuard(context, g, "off", now)) return;
   // A guest that resumes from saved memory has already booted, so it does not wait for its dependencies.
   if (ownedClaim(g)?.saved !== true && awaitsDependencies(context, g, promise, now)) return;
   if (freeSlots(here, "starting") === 0) {
@@ -219,6 +223,14 @@ function start(context: ControllerContext, g: GuestState, promise: PromisedGuest
     { kind: "start-paused", why, ...(restores && { restores }), ...(requires && { requires }) },
     now,
   );
+}
+
+function awaitsGuard(context: ControllerContext, g: GuestState, state: "off" | "paused", now: Now): boolean {
+  const why = guardAwaited(context, g);
+  if (why === undefined) return false;
+  setPhase(g, "starting", `${state}: ${why}`);
+  refresh(context, g, now);
+  return true;
 }
 
 /** The message with a stop may be lost although the next lease arrives, so a restart after a gap reads the register. */
@@ -266,6 +278,7 @@ function resume(context: ControllerContext, g: GuestState, promise: PromisedGues
     setPhase(g, "isolated", alive ? "paused: no lease" : "paused: the dead-man is not responding");
     return;
   }
+  if (awaitsGuard(context, g, "paused", now)) return;
   // Only a start waits for its record. A migrated or adopted guest has written already, so waiting saves nothing.
   const isStart = !g.runs.hasExecuted;
   if (isStart && context.rules.awaitsFirstRecord(g.recordAwaited !== undefined)) {

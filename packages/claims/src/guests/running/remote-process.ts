@@ -1,5 +1,6 @@
 /** Collects the evidence from which `mayStillRun` decides about a process on another host. */
 
+import type { Guard } from "../../base/guard.ts";
 import type { RemoteProcess, RunReason } from "../../base/host.ts";
 import { compareRuns, type RemoteTurn, type SeenClaim } from "../../base/job-types.ts";
 import type { Now } from "../../base/time.ts";
@@ -8,15 +9,28 @@ import { type Confinement, type HostEvidence, mayStillRun } from "../../rules/ma
 import type { ControllerContext } from "../context.ts";
 import type { GuestState } from "../state.ts";
 
-export function hostEvidence(context: ControllerContext, host: HostId, inc: number, now: Now): HostEvidence {
-  const { here, gossip, claimant, holds, holder, membership } = context;
+export function hostEvidence(
+  context: ControllerContext,
+  host: HostId,
+  inc: number,
+  now: Now,
+  guard?: Guard,
+): HostEvidence {
+  const { here, gossip, claimant, holds, holder, membership, rules, pins } = context;
+  const { profile } = membership.config;
+  const waitMs = rules.guard.waitMs(guard, profile);
+  const isUnguarded = !Number.isFinite(waitMs);
+  const isFenced = claimant.fences.isFenced(host, inc);
+  const isLate = holder.late.fenceableFromMs(membership.voterIds, host, inc) <= now.bootMs;
+  const isResetDue = waitMs === 0 || holder.lapses.lapsedMs(host, waitMs) > now.bootMs - profile.fenceMs;
   return {
-    isConfirmedOff: (here.confirmedOff.get(host) ?? 0) >= inc,
+    isConfirmedOff: (here.confirmedOff.get(host) ?? 0) >= inc || (isUnguarded && pins.isConfirmedDead(host, inc)),
     hasRejoined: (gossip.store.hosts.get(host)?.inc ?? 0) > inc,
-    isFenced: claimant.fences.isFenced(host, inc),
+    isUnguarded,
+    isFenced: isFenced && claimant.fences.resetWaitMs(host, inc, guard, now) === 0,
     isHeld: holds.holdsHost(host) || holds.restartOf(host) !== undefined,
     isExtended: context.keepsLease(host, now),
-    hasGrantExpired: holder.late.fenceableFromMs(membership.voterIds, host, inc) <= now.bootMs,
+    hasGrantExpired: isUnguarded ? isLate || isFenced : isLate && isResetDue,
   };
 }
 
@@ -25,7 +39,7 @@ export function remoteProcess(context: ControllerContext, g: GuestState, now: No
   const { self, pins, gossip, here } = context;
   const { guest, known } = g;
   const judge = (host: HostId, inc: number, confinement: Confinement) => {
-    const reason = mayStillRun(hostEvidence(context, host, inc, now), confinement);
+    const reason = mayStillRun(hostEvidence(context, host, inc, now, known?.run.guard), confinement);
     return reason && { host, reason };
   };
   if (known === undefined || known.owner === null) {
@@ -54,8 +68,9 @@ export function unknownProcess(
 
 export function remoteStep(context: ControllerContext, turn: RemoteTurn, now: Now): RunReason | undefined {
   const { host, run, knownMs, endedRuns } = turn;
-  const hasLapsed = context.holder.lapses.lapsedMs(host) > knownMs;
+  const waitMs = context.rules.guard.waitMs(run?.guard, context.membership.config.profile);
+  const hasLapsed = context.holder.lapses.lapsedMs(host, waitMs) > knownMs;
   const hasAgentEnded = run !== undefined && endedRuns.some((ended) => compareRuns(ended, run) >= 0);
-  const evidence = hostEvidence(context, host, run?.inc ?? Number.POSITIVE_INFINITY, now);
+  const evidence = hostEvidence(context, host, run?.inc ?? Number.POSITIVE_INFINITY, now, run?.guard);
   return mayStillRun({ ...evidence, hasTurnEnded: hasLapsed || hasAgentEnded }, "term");
 }

@@ -1,3 +1,4 @@
+import type { Guard } from "../../base/guard.ts";
 import type { StateVersion } from "../../base/state-version.ts";
 import type { Now } from "../../base/time.ts";
 import { bareClaim, type RegisterValue } from "../../formats/registers.ts";
@@ -46,6 +47,11 @@ export function learnFromRegister(g: Fields, value: RegisterValue, now: Now): vo
 /** A pin comes and goes within one epoch. */
 export function learnPin(g: Fields, pin: string | undefined): void {
   if (g.known !== undefined && g.known.run.pin !== pin) g.known = { ...g.known, run: { ...g.known.run, pin } };
+}
+
+/** So does a guard. */
+export function learnGuard(g: Fields, guard: Guard | undefined): void {
+  if (g.known !== undefined && g.known.run.guard !== guard) g.known = { ...g.known, run: { ...g.known.run, guard } };
 }
 
 export function learnVersion(g: Fields, value: RegisterValue | undefined): void {
