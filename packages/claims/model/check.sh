@@ -86,4 +86,15 @@ breaks "an unpin is written before the guest is listed again" -DUNLISTED
 breaks "an unpin is written without a lease" -DUNLEASED
 breaks "a reset drops a survivor's pin" -DRESETDROPS
 breaks "confirm-dead ends the pin of a later incarnation" -DOLDCONFIRM
+model=$here/guard.pml
+holds "a device whose timeout is K + W" -DTIMEOUT=2
+holds "a device that is slower than the profile allows" -DTIMEOUT=5
+holds "a profile that allows more than the device needs" -DALLOWED=5
+breaks "a guest resumes before the device is armed" -DUNARMED
+breaks "the device is fed for all of K + W" -DLATEFEED
+breaks "a verdict outlives a lease" -DSTALE
+breaks "a verdict while the guest executes" -DBLIND
+breaks "the successor ignores a slow device" -DNOWAIT -DTIMEOUT=5
+breaks "an unguarded claim passes on after a fence" -DPASSES
+breaks "a guest resumes without a device before its claim says so" -DUNSTATED
 exit $status

@@ -128,7 +128,7 @@ export class SmallFleet {
     const members = [...this.machines.values()].map((o) => ({ host: o.name, hypervisor: o.hypervisor, classes: [] }));
     this.deliver(name, { kind: "members", hosts: this.members ?? members });
     if (m.policy !== undefined) this.deliver(name, { kind: "policy", guests: m.policy });
-    this.deliver(name, { kind: "dead-man-alive" });
+    this.deliver(name, { kind: "dead-man-alive", ...m.guard });
     if (m.hypervisor) this.observe(name);
     for (const other of this.machines.values())
       if (other.name !== name && this.#connected(name, other.name)) {
@@ -140,7 +140,7 @@ export class SmallFleet {
 
   #everySecond(m: Machine, agent: Host): void {
     if (m.agent !== agent) return;
-    if (m.deadMan !== undefined) this.deliver(m.name, { kind: "dead-man-alive", stoppedMs: m.stoppedMs });
+    if (m.deadMan !== undefined) this.deliver(m.name, { kind: "dead-man-alive", ...m.guard, stoppedMs: m.stoppedMs });
     if (m.hypervisor) this.observe(m.name);
     const peers = [...this.machines.values()].filter((o) => o !== m && o.agent !== undefined);
     const linked = peers.filter(({ name }) => this.#connected(m.name, name));
@@ -322,7 +322,7 @@ export class SmallFleet {
     const m = this.machine(name);
     m.stoppedMs = this.nowMs;
     this.#change(m, guest, "paused");
-    this.deliver(name, { kind: "dead-man-alive", stoppedMs: m.stoppedMs });
+    this.deliver(name, { kind: "dead-man-alive", ...m.guard, stoppedMs: m.stoppedMs });
     this.observe(name);
   }
 

@@ -1,3 +1,4 @@
+import type { Guard } from "../../src/base/guard.ts";
 import {
   type Action,
   type Configuration,
@@ -64,6 +65,8 @@ export interface Machine {
   awaits: StartAwaits | undefined;
   /** When the dead-man last found the deadline passed. */
   stoppedMs: number;
+  /** What the dead-man reports of the watchdog device. @default `watchdog: none` */
+  guard?: { readonly guard?: Guard; readonly isArmed: boolean };
 }
 
 export function newMachine(name: HostId, hypervisor: boolean, policy: readonly PromisedGuest[]): Machine {

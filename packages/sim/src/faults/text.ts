@@ -113,12 +113,11 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   "host-lost": (f, n) => `${n.host(f.host)} is lost: it loses power and never comes back`,
   clone: (f, n) => `${n.host(f.host)} comes up with a copy of the disk of ${n.host(f.of)}, identity included`,
   "lost-fsync": (f, n) =>
-    `the disk of ${n.host(f.host)} acknowledges syncs without persisting them`,
-  drift: (f, n) => `the clock of ${n.host(f.host)} runs at ${f.rate} of true time`,
-  "both-stopped": (f, n) =>
-    `agent and dead-man of ${n.host(f.host)} are both stopped for ${seconds(f.forMs)}`,
+    `the disk of ${n.host(f.host)} acknowledges syncs without persisting them (outside the assumptions)`,
+  drift: (f, n) => `the clock of ${n.host(f.host)} runs at ${f.rate} of true time (outside the assumptions)`,
+  "both-stopped": (f, n) => `agent and dead-man of ${n.host(f.host)} are both stopped for ${seconds(f.forMs)}`,
   "blind-freeze": (f, n) =>
-    `an outer hypervisor pauses ${n.host(f.host)} for ${seconds(f.forMs)}, clocks included`,
+    `an outer hypervisor pauses ${n.host(f.host)} for ${seconds(f.forMs)}, clocks included (outside the assumptions)`,
 };
 
 export function faultText(spec: FleetSpec, fault: Fault): string {
