@@ -1,6 +1,7 @@
 /** The ownership protocol as pure state machines: events and `now` go in, and one ordered batch comes out. */
 
 export type * from "./base/dead-man-types.ts";
+export type * from "./base/holdback-types.ts";
 export type * from "./base/disk-request.ts";
 export { epochFloor, type FleetAge, isFirstEpoch, numberAfterReset, resetPeriodMs } from "./base/epochs.ts";
 export type * from "./base/events.ts";

@@ -1,5 +1,5 @@
 import type { CallOutcome, DeadManObservation, ProcessIdentity } from "@berth/claims";
-import type { FenceDriver, GuestFreezer, NamedGuest, TrackedGuest } from "./fence-driver.ts";
+import type { FenceDriver, GuestFreezer, NamedGuest, TrackedGuest, WriteBlocker } from "./fence-driver.ts";
 
 /** Routes each guest to the driver that currently has it, or to the first driver if no other does. */
 export class CombinedFenceDriver implements FenceDriver {
@@ -22,6 +22,10 @@ export class CombinedFenceDriver implements FenceDriver {
   /** The first driver's freezer. It finds no process for guests of the other drivers. */
   get freezer(): GuestFreezer | undefined {
     return this.#first.freezer;
+  }
+
+  get blocker(): WriteBlocker | undefined {
+    return this.#first.blocker;
   }
 
   async poll(guests: readonly TrackedGuest[]): Promise<readonly DeadManObservation[]> {

@@ -1,4 +1,4 @@
-import type { CallOutcome, DeadManObservation, FrozenState, GuestId, ProcessIdentity } from "@berth/claims";
+import type { BlockOutcome, StoragePath, UnlistedGuest, CallOutcome, DeadManObservation, FrozenState, GuestId, ProcessIdentity } from "@berth/claims";
 
 /** Identifies a guest on a hypervisor's command line. The UUID is empty if unknown. */
 export interface NamedGuest {
@@ -18,6 +18,16 @@ export interface GuestFreezer {
   thaw(guest: GuestId, process: ProcessIdentity): void;
 }
 
+/** Holds back the writes that stopped guests have left in the kernel (protocol, step 28). No call rejects. */
+export interface WriteBlocker {
+  /** Checks the blocks, and adds the missing ones. With `isNew`, also discards the packets that are already queued. */
+  block(paths: readonly StoragePath[], isNew: boolean): Promise<BlockOutcome>;
+  /** Resolves to the reason if a block may be left. */
+  unblock(paths: readonly StoragePath[]): Promise<string | undefined>;
+  /** Returns the other guests that have a process. */
+  findUnlisted(listed: ReadonlySet<GuestId>): Promise<readonly UnlistedGuest[]>;
+}
+
 /** Stops guests for the dead-man. Never throws or waits for the agent; a failed call is repeated at the next poll. */
 export interface FenceDriver {
   /** Whether the hypervisor answered the last call. If not, guests cannot be paused through it. */
@@ -26,6 +36,8 @@ export interface FenceDriver {
   readonly degraded: readonly string[];
   /** Fallback for a guest that cannot be paused. Without a freezer, such a guest is killed. */
   readonly freezer?: GuestFreezer | undefined;
+  /** Without a blocker, a guest with writes in the kernel is stopped only by the host's reset. */
+  readonly blocker?: WriteBlocker | undefined;
   /** Whether the guest certainly belongs to this driver. A driver without this method is asked about every guest. */
   has?(guest: NamedGuest): boolean;
   /** Returns each guest's state, within a fraction of the timing parameter K1. */

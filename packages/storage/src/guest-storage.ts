@@ -1,11 +1,14 @@
 import { existsSync } from "node:fs";
-import type { GuestId, ProcessIdentity } from "@berth/claims";
+import type { GuestId, ProcessIdentity, StoragePath } from "@berth/claims";
+import { type ClientUse, lateWriteUse, mergeUses, refreshUse } from "./holdback/kernel-clients.ts";
 import { openFiles, writesOutliveProcess } from "./open-files.ts";
 import { connectionsOf, destroyConnections, type Endpoints, tcpConnections } from "./tcp-connections.ts";
 
 interface StorageUse {
   readonly connections: readonly Endpoints[];
   readonly writesOutlive: boolean;
+  /** Present if writes outlive the process. */
+  readonly clients: ClientUse | undefined;
   /** The process that has the connections, until it is seen to have exited. */
   readonly pid?: number;
   /** The process's open files, and how often they have been the same since. */
@@ -39,12 +42,23 @@ export class GuestStorage {
       const writesOutlive = writesOutliveProcess(pid, files);
       if (files.length === 0 || writesOutlive === undefined) continue;
       all ??= tcpConnections();
-      this.#recorded.set(guest, { connections: connectionsOf(files, all), writesOutlive, basis, pid });
+      const clients = writesOutlive ? lateWriteUse(pid, files) : undefined;
+      this.#recorded.set(guest, { connections: connectionsOf(files, all), writesOutlive, clients, basis, pid });
     }
   }
 
   writesOutliveQemu(guest: GuestId): boolean {
     return this.#recorded.get(guest)?.writesOutlive ?? false;
+  }
+
+  /** Returns every path that the guest's late writes can take, or undefined if one of them cannot be blocked. */
+  lateWritePaths(guest: GuestId): readonly StoragePath[] | undefined {
+    const known = this.#recorded.get(guest);
+    if (known?.clients === undefined) return undefined;
+    const clients = refreshUse(known.clients);
+    // A device can be unreadable for a moment, so only the paths are remembered.
+    this.#recorded.set(guest, { ...known, clients: { ...known.clients, paths: clients.paths } });
+    return clients.isComplete ? clients.paths : undefined;
   }
 
   isRemote(guest: GuestId, process: ProcessIdentity): boolean {
@@ -64,13 +78,16 @@ export class GuestStorage {
       this.#table = tcpConnections();
       setImmediate(() => this.#severAll());
     }
-    const files =
-      process === undefined || (known !== undefined && this.#table.size === 0) ? [] : openFiles(process.pid);
+    const isIdle = known !== undefined && !known.writesOutlive && this.#table.size === 0;
+    const files = process === undefined || isIdle ? [] : openFiles(process.pid);
     const now = connectionsOf(files, this.#table);
     const writesOutlive = known?.writesOutlive ?? (process && writesOutliveProcess(process.pid, files)) ?? false;
     const all = [...(known?.connections ?? []), ...now];
     const connections = [...new Map(all.map((ends) => [JSON.stringify(ends), ends])).values()];
-    this.#recorded.set(guest, { connections, writesOutlive });
+    // A disk may have been added since the last record, and a dying process has already closed some.
+    const current = writesOutlive && process !== undefined ? lateWriteUse(process.pid, files) : undefined;
+    const uses = [known?.clients, current].filter((use) => use !== undefined);
+    this.#recorded.set(guest, { connections, writesOutlive, clients: uses.length > 0 ? mergeUses(uses) : undefined });
     this.#severing.set(guest, connections);
   }
 

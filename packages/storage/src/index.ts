@@ -43,6 +43,8 @@ export { fenceStatus, runFenceAgent } from "./fencing/fence-agent.ts";
 export { diskFenceMs, runDiskFence } from "./fencing/fence-command.ts";
 export { type FenceRequest, Fencer, type FenceTarget } from "./fencing/fencer.ts";
 export { GuestStorage } from "./guest-storage.ts";
+export { dependedPaths, hasOfflineDevice } from "./holdback/kernel-clients.ts";
+export { blockPaths, unblockPaths } from "./holdback/path-blocks.ts";
 export {
   type ImageRequest,
   type ImageVerdict,

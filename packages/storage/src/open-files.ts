@@ -21,20 +21,29 @@ export function openFiles(pid: number): readonly OpenFile[] {
 
 /** Whether writes to these files can reach shared storage after a kill. Undefined if the process has exited. */
 export function writesOutliveProcess(pid: number, files: readonly OpenFile[]): boolean | undefined {
+  return locateFiles(pid, files)?.some(({ location }) => backendOf(location).writesOutliveQemu);
+}
+
+/** Returns where each file or device is stored, or undefined if the process has exited. */
+export function locateFiles(
+  pid: number,
+  files: readonly OpenFile[],
+): readonly { readonly file: OpenFile; readonly location: DiskLocation }[] | undefined {
   const mounts = attempt(() => readMounts(pid)) ?? [];
   if (mounts.length === 0) return undefined;
-  return files.some((file) => {
-    if (!file.target.startsWith("/") || file.target.startsWith("/memfd:")) return false;
-    return backendOf(attempt(() => locate(pid, file, mounts)) ?? {}).writesOutliveQemu;
-  });
+  return files
+    .filter(({ target }) => target.startsWith("/") && !target.startsWith("/memfd:"))
+    .map((file) => ({ file, location: attempt(() => locate(pid, file, mounts)) ?? {} }));
+}
+
+/** False if the access mode is unknown. */
+export function isReadOnly(pid: number, { fd }: OpenFile): boolean {
+  return /^flags:\s*\d*[04]$/m.test(readAttribute(`/proc/${pid}/fdinfo/${fd}`) ?? "");
 }
 
 /** Whether the process uses a replicated device, and no storage on which a write could arrive after a kill. */
 export function isOnReplica(pid: number): boolean {
-  const mounts = attempt(() => readMounts(pid)) ?? [];
-  const backends = openFiles(pid)
-    .filter(({ target }) => target.startsWith("/") && !target.startsWith("/memfd:"))
-    .map((file) => backendOf(attempt(() => locate(pid, file, mounts)) ?? {}));
+  const backends = (locateFiles(pid, openFiles(pid)) ?? []).map(({ location }) => backendOf(location));
   return (
     backends.some(({ replication }) => replication) && !backends.some(({ writesOutliveQemu }) => writesOutliveQemu)
   );

@@ -1,7 +1,7 @@
 import type { CallOutcome, DeadManObservation, GuestId, ProcessIdentity } from "@berth/claims";
 import { settledWithin } from "@berth/runtime/process/settled-within";
-import { GuestStorage, probeConnectionDestroy } from "@berth/storage";
-import type { FenceDriver, GuestFreezer, NamedGuest, TrackedGuest } from "../fence-driver.ts";
+import { blockPaths, GuestStorage, probeConnectionDestroy, unblockPaths } from "@berth/storage";
+import type { FenceDriver, GuestFreezer, NamedGuest, TrackedGuest, WriteBlocker } from "../fence-driver.ts";
 import { pollGuests } from "./guest-poll.ts";
 import {
   type CommandLines,
@@ -14,6 +14,7 @@ import {
 } from "./guest-process.ts";
 import { type LibvirtPower, openLibvirtPower } from "./libvirt-power.ts";
 import { QemuFreezer } from "./qemu-freezer.ts";
+import { UnlistedGuests } from "./unlisted-guests.ts";
 
 /** How long a poll waits for pending suspends, so that it sees their effect. A suspend takes 3 ms. */
 const suspendWaitMs = 60;
@@ -35,6 +36,7 @@ class LibvirtFenceDriver implements FenceDriver {
   /** Cached for one event loop iteration, in which all of a host's guests are killed and each may need the scan. */
   #commandLines: CommandLines | undefined;
 
+  readonly blocker: WriteBlocker;
   readonly freezer: GuestFreezer = {
     freeze: (named) => {
       const process = this.#currentProcess(named);
@@ -51,6 +53,8 @@ class LibvirtFenceDriver implements FenceDriver {
   constructor(deps: { readonly libvirt: LibvirtPower }, init: { readonly paths: ProcessPaths }) {
     this.#libvirt = deps.libvirt;
     this.#paths = init.paths;
+    const unlisted = new UnlistedGuests(init.paths);
+    this.blocker = { block: blockPaths, unblock: unblockPaths, findUnlisted: (listed) => unlisted.find(listed) };
   }
 
   get up(): boolean {
@@ -72,7 +76,11 @@ class LibvirtFenceDriver implements FenceDriver {
   async poll(guests: readonly TrackedGuest[]): Promise<readonly DeadManObservation[]> {
     await settledWithin(suspendWaitMs, ...this.#suspending.values());
     const observed = pollGuests(guests, await this.#libvirt.activeDomains(), this.#paths);
-    return observed.map((o) => (this.#storage.writesOutliveQemu(o.guest) ? { ...o, kernelStorage: true } : o));
+    return observed.map((observation) => {
+      if (!this.#storage.writesOutliveQemu(observation.guest)) return observation;
+      const storagePaths = this.#storage.lateWritePaths(observation.guest);
+      return { ...observation, kernelStorage: true, ...(storagePaths && { storagePaths }) };
+    });
   }
 
   suspend(named: NamedGuest): Promise<CallOutcome> {

@@ -1,6 +1,6 @@
 /** Unlike the cgroup freezer, SIGSTOP needs no dedicated cgroup and shows which threads are blocked in the kernel. */
 import type { FrozenState, GuestId, ProcessIdentity } from "@berth/claims";
-import { type GuestStorage, isOnReplica, MountProbes, type WritableFile, writableFiles } from "@berth/storage";
+import { type GuestStorage, hasOfflineDevice, isOnReplica, MountProbes, openFiles, type WritableFile, writableFiles } from "@berth/storage";
 import { hasEnded, isAlive, threadStates } from "./guest-process.ts";
 
 export class QemuFreezer {
@@ -42,6 +42,7 @@ export class QemuFreezer {
       kind: "frozen",
       storage: waits ? "waits" : isUnsettled ? "unknown" : "responds",
       ...((waits || isUnsettled) && isOnReplica(target.pid) && { isOnReplica: true }),
+      ...(!waits && hasOfflineDevice(target.pid, openFiles(target.pid)) && { isOffline: true }),
       holdsLocks: files.some(
         ({ isLocked, remoteMount }) => isLocked && (remoteMount !== undefined || this.#allLocal.has(guest)),
       ),
