@@ -1,12 +1,12 @@
 /** The ownership protocol as pure state machines: events and `now` go in, and one ordered batch comes out. */
 
 export type * from "./base/dead-man-types.ts";
-export type * from "./base/holdback-types.ts";
 export type * from "./base/disk-request.ts";
 export { epochFloor, type FleetAge, isFirstEpoch, numberAfterReset, resetPeriodMs } from "./base/epochs.ts";
 export type * from "./base/events.ts";
 export * from "./base/extender-types.ts";
 export * from "./base/guard.ts";
+export type * from "./base/holdback-types.ts";
 export type * from "./base/host.ts";
 export * from "./base/io-history.ts";
 export type * from "./base/job-types.ts";
@@ -23,6 +23,7 @@ export * from "./base/time.ts";
 export type * from "./base/types.ts";
 export { createDeadMan } from "./dead-man/create-dead-man.ts";
 export type { DeadMan } from "./dead-man/dead-man.ts";
+export { listPaths } from "./dead-man/holdback.ts";
 export { liveDisksIn } from "./dead-man/live-disks.ts";
 export * from "./dead-man/switch-barriers.ts";
 export { collectSteps } from "./formats/collect-messages.ts";
@@ -44,7 +45,7 @@ export { type Copy, compareCopies, survivor } from "./guests/claiming/survivor-o
 export { createHost } from "./host/create-host.ts";
 export { fenceRefusal } from "./lease-extender/fence-refusal.ts";
 export { commonWake } from "./loop/common-wake.ts";
-export { DeadManLoop, type DeadManPorts, type FreezerPort } from "./loop/dead-man-loop.ts";
+export { type BlockerPort, DeadManLoop, type DeadManPorts, type FreezerPort } from "./loop/dead-man-loop.ts";
 export { type BatchTimer, GossipBatcher } from "./loop/gossip-batcher.ts";
 export { HostLoop, type LoopPorts, stuckMs } from "./loop/host-loop.ts";
 export { ObservationOrder } from "./loop/observation-order.ts";

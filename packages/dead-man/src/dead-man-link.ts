@@ -1,4 +1,4 @@
-import type { DeadManFeed, FrozenGuest, Guard, GuestId, Now } from "@berth/claims";
+import type { DeadManFeed, FrozenGuest, Guard, GuestId, HoldbackState, Now } from "@berth/claims";
 
 export interface DeadManHeartbeat {
   readonly pid: number;
@@ -26,6 +26,8 @@ export interface DeadManHeartbeat {
   readonly withoutDisks?: readonly GuestId[];
   /** Guests that the dead-man has frozen. Only the dead-man or its successor may thaw or kill them. @default none */
   readonly frozen?: readonly FrozenGuest[];
+  /** The writes that are held back, and the unlisted guests that wait for them. Read by a restarted dead-man. */
+  readonly holdback?: HoldbackState;
   /** Guests that an operator has resumed and the dead-man has suspended again. @default none */
   readonly undoneResumes?: readonly GuestId[];
 }

@@ -1,4 +1,5 @@
 import type { StopVerdict } from "./guard.ts";
+import type { HoldbackAction, HoldbackEvent, HoldbackState, StoragePath } from "./holdback-types.ts";
 import type { DeadManFeed, LogEvent } from "./ready.ts";
 import type { GuestId, ProcessIdentity } from "./types.ts";
 
@@ -13,6 +14,8 @@ export interface DeadManObservation {
   readonly process?: ProcessIdentity;
   /** This host's kernel is the client of the guest's remote disks, so requests in flight outlive the process. */
   readonly kernelStorage?: boolean;
+  /** Every path that those requests can take. Absent if they cannot be held back. */
+  readonly storagePaths?: readonly StoragePath[];
 }
 
 export type CallOutcome = "done" | "failed";
@@ -42,6 +45,8 @@ export type FrozenState =
        * killed. @default false
        */
       readonly isOnReplica?: true;
+      /** A device of the process has no path to its server, so a new request may fail at once. @default false */
+      readonly isOffline?: true;
       /** The process holds locks that keep other hosts from opening its disks. */
       readonly holdsLocks: boolean;
     };
@@ -55,6 +60,7 @@ export type DeadManEvent =
       readonly guests: readonly GuestId[];
       /** What the previous dead-man of this boot left frozen. */
       readonly frozen?: readonly FrozenGuest[];
+      readonly holdback?: HoldbackState;
     }
   /** Sent every `pollMs`, with the current content of the tmpfs file. */
   | { readonly kind: "poll"; readonly feed?: DeadManFeed }
@@ -65,6 +71,7 @@ export type DeadManEvent =
   /** The result of `freeze`: the process that was signaled, or undefined if the guest cannot be frozen. */
   | { readonly kind: "freezing"; readonly guest: GuestId; readonly process: ProcessIdentity | undefined }
   | { readonly kind: "inspected"; readonly guest: GuestId; readonly state: FrozenState }
+  | HoldbackEvent
   /** A `suspend` or `let-go` has returned. Other actions do not produce this event. */
   | { readonly kind: "act-done"; readonly act: DeadManCall; readonly outcome: CallOutcome };
 
@@ -79,6 +86,7 @@ export type DeadManAction =
   /** Observes every guest: its process by pid and start time, and its state through libvirt with a short timeout. */
   | { readonly kind: "observe" }
   | DeadManCall
+  | HoldbackAction
   /** Kills the processes that the agent has started for jobs (protocol, step 25). */
   | { readonly kind: "kill-tools" }
   /** Destroys the guest's storage connections, together with the data that the kernel has not yet sent on them. */

@@ -270,6 +270,8 @@ export type HostEvent =
       readonly surrendered?: readonly GuestId[];
       /** The guests that an operator has resumed and the dead-man has suspended again. @default none */
       readonly undoneResumes?: readonly GuestId[];
+      /** The dead-man holds back writes of this incarnation's guests. @default false */
+      readonly holdsWrites?: boolean;
     }
   /** The extensions that the lease extender has obtained or granted since the last event. */
   | { readonly kind: "leases-extended"; readonly reports: readonly ExtenderReport[] }

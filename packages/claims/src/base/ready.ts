@@ -75,6 +75,8 @@ export interface DeadManFeed {
   readonly bootId: string;
   /** The incarnation that holds the lease. Releases up to 0.2.0+500fbbe do not write it. */
   readonly inc?: number;
+  /** The incarnation is fenced, and cannot end because the dead-man holds writes back. @default false */
+  readonly isFenced?: true;
   readonly deadline: Deadline;
   /** While the incarnation has had no lease: when (boot time) the last lease of this boot ended. */
   readonly endedMs?: number;

@@ -4,9 +4,9 @@
  * It does not depend on the agent. The agent advances the deadline with every renewal; if the agent is stopped, killed,
  * busy or partitioned, the deadline passes. Every protected guest is then suspended (+0). If the suspend does not
  * return, requests are hung at the storage, and the guest's connections are destroyed (+0.25 s). A suspended guest
- * releases its disks. A guest that has not completed these steps is frozen, or else killed (+K1). The watchdog device
- * resets the host unless the dead-man gives its verdict that nothing can execute or write (protocol, step 27). The
- * dead-man relies only on its own observations.
+ * releases its disks. A guest that has not completed these steps is frozen, or else killed (+K1). Writes that it
+ * has left in the kernel are held back (protocol, step 28). The watchdog device resets the host unless the dead-man
+ * gives its verdict that nothing can execute or write (step 27). The dead-man relies only on its own observations.
  */
 
 import type {
@@ -20,11 +20,13 @@ import type {
   FrozenState,
 } from "../base/dead-man-types.ts";
 import { permitOf, type StopVerdict } from "../base/guard.ts";
+import type { HoldbackState } from "../base/holdback-types.ts";
 import type { DeadManFeed, FeedGuest, LogEvent } from "../base/ready.ts";
 import { holderRemainingMs, type Now } from "../base/time.ts";
 import type { GuestId, ProcessIdentity } from "../base/types.ts";
 import type { Rules } from "../rules/rules.ts";
 import { type Frozen, frozenStep } from "./frozen-guest.ts";
+import { Holdback } from "./holdback.ts";
 import { forgetStop, lateMs, mustGoDown, newlyWatched, nextStep, severMs, type Watched } from "./watched-guest.ts";
 
 /** The times used until the agent first writes the dead-man's file: those of the default profile. */
@@ -42,6 +44,7 @@ export class DeadMan {
   #startedMs = 0;
   #watched = new Map<GuestId, Watched>();
   readonly #frozen = new Map<GuestId, Frozen>();
+  readonly #holdback: Holdback;
   #undoneResumes: readonly GuestId[] = [];
   #expired = false;
   #expiredMs = 0;
@@ -59,6 +62,11 @@ export class DeadMan {
 
   constructor(deps: { readonly rules: Rules }) {
     this.#rules = deps.rules;
+    this.#holdback = new Holdback({
+      rules: deps.rules,
+      act: (action) => this.#actions.push(action),
+      log: (...event) => this.#log(...event),
+    });
   }
 
   step(event: DeadManEvent, now: Now): void {
@@ -69,6 +77,7 @@ export class DeadMan {
         this.#startedMs = now.bootMs;
         this.#acceptFeed(event.feed);
         for (const frozen of event.frozen ?? []) this.#trackFrozen(frozen, now);
+        if (event.holdback !== undefined) this.#holdback.restore(event.holdback);
         this.#poll(now);
         return;
       case "poll":
@@ -83,10 +92,16 @@ export class DeadMan {
         if (event.isAnyLeft && this.#verdict !== undefined) this.#reviewVerdict(now);
         return;
       case "freezing":
-        this.#onFreezing(event.guest, event.process, now);
+        if (!this.#holdback.onFreezing(event.guest, event.process)) this.#onFreezing(event.guest, event.process, now);
         return;
       case "inspected":
+        this.#holdback.onInspected(event.guest, event.state);
         this.#onInspected(event.guest, event.state, now);
+        return;
+      case "paths-blocked":
+      case "paths-unblocked":
+      case "unlisted-found":
+        this.#holdback.step(event);
         return;
       case "act-done":
         this.#onCallReturned(event.act, event.outcome, now);
@@ -101,6 +116,10 @@ export class DeadMan {
       drained,
       ...(surrendered && { surrendered }),
     }));
+  }
+
+  get holdback(): HoldbackState | undefined {
+    return this.#holdback.state;
   }
 
   /** The guests that were meant to stay paused, but were found running without a lease and suspended again. */
@@ -139,6 +158,7 @@ export class DeadMan {
       if (now.bootMs >= nextInspectionMs) this.#actions.push({ kind: "inspect", guest, process });
     if (this.#rules.jobs.killsTools(expired)) this.#actions.push({ kind: "kill-tools" });
     if (!expired) {
+      this.#pollHoldback(now);
       this.#verdict = undefined;
       this.#isOverdue = false;
       for (const { guest, surrender } of this.#listed())
@@ -147,6 +167,10 @@ export class DeadMan {
     }
     this.#watch(now);
     this.#enforce(now);
+  }
+
+  #pollHoldback(now: Now): void {
+    if (this.#feed !== undefined) this.#holdback.poll(this.#feed, !this.#expired, now.bootMs);
   }
 
   #hasExpired(now: Now): boolean {
@@ -205,14 +229,17 @@ export class DeadMan {
     if ((pastStop || isToolStuck) && !this.#isOverdue)
       this.#log("alarm", "WATCHDOG_STOPPED", `${stuck} cannot be stopped; the host must reset`);
     this.#isOverdue = pastStop || isToolStuck;
-    this.#unstopped = unstopped;
+    for (const { guest, hasOrphanedWrites, storagePaths } of this.#watched.values())
+      if (hasOrphanedWrites) this.#holdback.add(guest, storagePaths, this.#feed?.inc);
+    this.#pollHoldback(now);
+    this.#unstopped = unstopped + Number(!this.#holdback.allowsVerdict(now.bootMs));
     this.#reviewVerdict(now);
     if (unstopped > 0 || now.bootMs >= this.#nextObserveMs) this.#requestObservation(now);
   }
 
   #reviewVerdict(now: Now): void {
     const isGiven = this.#rules.guard.givesVerdict(this.#unstopped + (this.#toolsLeftMs === undefined ? 0 : 1));
-    this.#verdict = isGiven ? { coversMs: now.bootMs, untilMs: Number.POSITIVE_INFINITY } : undefined;
+    this.#verdict = isGiven ? { coversMs: now.bootMs, untilMs: this.#holdback.untilMs } : undefined;
   }
 
   /** Issues the next action for one guest. @returns whether the guest is stopped */
@@ -220,7 +247,7 @@ export class DeadMan {
     const frozen = this.#frozen.get(watched.guest.guest);
     if (frozen !== undefined) return this.#isStoppedFrozen(watched, frozen, now);
     const step = nextStep(watched, this.#rules, now.bootMs, this.#feed ?? bootTimes);
-    if (step.kind === "clean") {
+    if (step.kind === "clean" || (step.kind === "writes-on" && this.#isHeldBack(watched, now))) {
       watched.unstoppedMs = now.bootMs;
       watched.suspendAsked = false;
       return true;
@@ -235,9 +262,15 @@ export class DeadMan {
   /** Like a kill, a freeze does not cancel requests that are already in the kernel. */
   #isStoppedFrozen(watched: Watched, { isConfirmed, drained }: Frozen, now: Now): boolean {
     watched.hasOrphanedWrites = !this.#rules.endsWithProcess(watched.kernelStorage, drained);
-    if (!isConfirmed || watched.hasOrphanedWrites) return false;
+    // A restarted dead-man learns only from an observation what storage the guest uses.
+    if (!isConfirmed || (watched.state === undefined && !drained)) return false;
+    if (watched.hasOrphanedWrites && !this.#isHeldBack(watched, now)) return false;
     watched.unstoppedMs = now.bootMs;
     return true;
+  }
+
+  #isHeldBack({ guest }: Watched, now: Now): boolean {
+    return this.#holdback.isHeldBack(guest.guest, now.bootMs);
   }
 
   #onFreezing(guest: GuestId, process: ProcessIdentity | undefined, now: Now): void {
@@ -280,6 +313,7 @@ export class DeadMan {
       leased,
       listed,
       mustGoDown: watched !== undefined && mustGoDown(watched.guest, now.bootMs - watched.sinceMs),
+      isBlocked: this.#holdback.has(guest),
     });
     if (step.kind === "stay") {
       if (state.kind === "frozen") this.#staysFrozen(frozen, state.storage, now);
@@ -410,6 +444,7 @@ export class DeadMan {
       if (o?.process !== undefined && o.process.startTicks !== watched.process?.startTicks) forgetStop(watched);
       if (o?.process !== undefined) watched.process = o.process;
       watched.kernelStorage = o?.kernelStorage ?? watched.kernelStorage;
+      if (o?.kernelStorage === true) watched.storagePaths = o.storagePaths;
       if (o?.state === "running" && watched.guest.staysPaused === true && !this.#undoneResumes.includes(o.guest))
         this.#undoneResumes = [...this.#undoneResumes, o.guest];
       // An observation that began before the suspend returned may show the earlier state.

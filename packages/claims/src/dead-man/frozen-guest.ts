@@ -28,6 +28,8 @@ export interface FrozenContext {
   readonly listed: FeedGuest | undefined;
   /** The guest's `on_isolated` setting requires it to be killed by now. */
   readonly mustGoDown: boolean;
+  /** The paths to the guest's storage are blocked, so its requests cannot end. */
+  readonly isBlocked: boolean;
 }
 
 export type FrozenStep =
@@ -42,7 +44,7 @@ export function frozenStep(frozen: Frozen, state: FrozenState, rules: Rules, con
   if (state.kind === "gone") return { kind: "forget" };
   const owned = context.listed?.owned === true;
   // A guest that waits for storage would only hang if thawed, and so would every libvirt call for it.
-  const waits = state.kind === "frozen" && state.storage === "waits";
+  const waits = state.kind === "frozen" && (state.storage === "waits" || state.isOffline || context.isBlocked);
   const isSurrendered = rules.staysSurrendered(frozen.surrendered === true);
   const isRequested = context.leased && context.listed?.surrender === true;
   if (rules.mayThaw(context.leased, owned) && !waits && !isSurrendered && !isRequested) return { kind: "thaw" };
@@ -53,6 +55,8 @@ export function frozenStep(frozen: Frozen, state: FrozenState, rules: Rules, con
     if (frozen.isConfirmed) return { kind: "forget" };
     return context.nowMs < frozen.confirmByMs ? { kind: "stay" } : { kind: "kill", why: "it could not be frozen" };
   }
+  // A killed process would wait for its requests, and no longer be confirmed frozen.
+  if (context.isBlocked) return { kind: "stay" };
   if (!rules.mayKillFrozen(state.storage) && (owned || !state.isOnReplica)) return { kind: "stay" };
   if (!owned) return { kind: "kill", why: "frozen, and this host no longer owns it" };
   if (context.leased) return { kind: "stay" };

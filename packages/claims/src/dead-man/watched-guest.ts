@@ -1,4 +1,5 @@
 import type { DeadManCall, DeadManObservation } from "../base/dead-man-types.ts";
+import type { StoragePath } from "../base/holdback-types.ts";
 import type { FeedGuest } from "../base/ready.ts";
 import type { ProcessIdentity } from "../base/types.ts";
 import type { Rules } from "../rules/rules.ts";
@@ -16,6 +17,7 @@ export interface Watched {
   state: DeadManObservation["state"] | undefined;
   process: ProcessIdentity | undefined;
   kernelStorage: boolean;
+  storagePaths: readonly StoragePath[] | undefined;
   call: DeadManCall | undefined;
   /** A suspend was issued at an earlier poll, so the next step may be a freeze or kill. */
   suspendAsked: boolean;
@@ -38,6 +40,7 @@ export function newlyWatched(guest: FeedGuest, sinceMs: number): Watched {
     state: undefined,
     process: guest.process,
     kernelStorage: false,
+    storagePaths: undefined,
     call: undefined,
     suspendAsked: false,
     drainedMs: undefined,
@@ -57,7 +60,7 @@ export type Step =
   | { readonly kind: "stop"; readonly sever: boolean }
   | { readonly kind: "freeze" }
   | { readonly kind: "kill"; readonly why: string }
-  /** The guest was killed, but its requests are still in flight. Only a host reset ends them. */
+  /** The guest was killed, but its requests are still in flight. Unless they are held back, the host must reset. */
   | { readonly kind: "writes-on" };
 
 /**

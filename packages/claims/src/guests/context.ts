@@ -104,6 +104,8 @@ export interface LocalState {
   frozen: ReadonlySet<GuestId>;
   /** The frozen guests that the dead-man will never thaw (`lost-store.ts`). */
   surrendered: ReadonlySet<GuestId>;
+  /** Whether the dead-man holds writes back (protocol, step 28), according to its last heartbeat. */
+  holdsWrites: boolean;
   readonly stores: StoreKnowledge;
   /** A complete list of domains has been observed in this agent run. */
   observedOnce: boolean;

@@ -34,6 +34,7 @@ import type { RegisterValue } from "../formats/registers.ts";
 import { placementRules } from "../placement/placement-rules.ts";
 import { guardRules } from "./guard-rules.ts";
 import { jobRules } from "./job-rules.ts";
+import { lateWriteRules } from "./late-write-rules.ts";
 import { endsWith } from "./lifetimes.ts";
 import { pinRules } from "./pin-rules.ts";
 import { replicaRules } from "./replica-rules.ts";
@@ -377,6 +378,7 @@ export const productionRules = Object.freeze({
   standby: standbyRules,
   jobs: jobRules,
   guard: guardRules,
+  lateWrites: lateWriteRules,
 
   // Registers of former guests: protocol, step 18.
 
@@ -474,7 +476,7 @@ export const productionRules = Object.freeze({
   letsGoOfDisks: (): boolean => true,
   /** Hung requests are destroyed with their connection, or the kernel would send them later over newer data. */
   seversConnections: (): boolean => true,
-  /** If the kernel is the storage client, requests in flight outlive the process, and only a host reset ends them. */
+  /** If the kernel is the storage client, requests in flight outlive the process, and must be held back (step 28). */
   endsWithProcess: (kernelStorage: boolean, drained: boolean): boolean => drained || !kernelStorage,
   /** At +K1 whatever is not confirmed stopped is frozen or killed. */
   killsUnconfirmed: (): boolean => true,

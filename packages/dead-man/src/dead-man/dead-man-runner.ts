@@ -1,4 +1,6 @@
+import { setImmediate } from "node:timers/promises";
 import {
+  type BlockerPort,
   type DeadMan,
   type DeadManFeed,
   DeadManLoop,
@@ -6,12 +8,13 @@ import {
   type FreezerPort,
   type FrozenGuest,
   type GuestId,
+  type HoldbackState,
   holderRemainingMs,
   type LogEvent,
   type Now,
   type ProcessIdentity,
 } from "@berth/claims";
-import type { FenceDriver, GuestFreezer, NamedGuest, TrackedGuest } from "@berth/drivers/fence-driver";
+import type { FenceDriver, GuestFreezer, NamedGuest, TrackedGuest, WriteBlocker } from "@berth/drivers/fence-driver";
 import type { HostClock } from "@berth/runtime/clock/host-clock";
 import type { DeadManHeartbeat } from "../dead-man-link.ts";
 import type { HostGuard } from "../watchdog/host-guard.ts";
@@ -44,6 +47,7 @@ export interface RunnerInit {
   /** Guests that had released their disks when the previous dead-man ended. */
   readonly withoutDisks: readonly GuestId[];
   readonly frozen: readonly FrozenGuest[];
+  readonly holdback?: HoldbackState;
   readonly degraded: readonly string[];
 }
 
@@ -86,6 +90,7 @@ export class DeadManRunner {
         kill: ({ guest, process }) => this.#kill(guest, process),
         killTools: deps.killTools,
         ...(driver.freezer !== undefined && { freezer: this.#freezerPort(driver.freezer) }),
+        ...(driver.blocker !== undefined && { blocker: this.#blockerPort(driver.blocker) }),
         publish: (verdict, now) => guard.publish(verdict, this.#feed, now),
         log: (note) => {
           this.#heldDisks.onEvent(note);
@@ -97,7 +102,7 @@ export class DeadManRunner {
   }
 
   start(): void {
-    this.#loop.start(this.#init.bootId, this.#init.guests, this.#init.frozen);
+    this.#loop.start(this.#init.bootId, this.#init.guests, this.#init.frozen, this.#init.holdback);
   }
 
   /**
@@ -139,6 +144,21 @@ export class DeadManRunner {
     };
   }
 
+  /** A change waits for the heartbeat of its poll, so that a restarted dead-man knows of every block. */
+  #blockerPort(blocker: WriteBlocker): BlockerPort {
+    return {
+      block: (paths, isNew, done) =>
+        void setImmediate()
+          .then(() => blocker.block(paths, isNew))
+          .then(done),
+      unblock: (paths, done) =>
+        void setImmediate()
+          .then(() => blocker.unblock(paths))
+          .then(done),
+      findUnlisted: (done) => void blocker.findUnlisted(new Set(this.#guests().map(({ guest }) => guest))).then(done),
+    };
+  }
+
   #kill(guest: GuestId, recorded: ProcessIdentity | undefined): void {
     if (this.#deps.driver.kill(this.#named(guest), recorded) === "failed")
       this.#deps.log({
@@ -155,7 +175,10 @@ export class DeadManRunner {
     for (const guest of this.#processes.keys()) if (!listed.has(guest)) this.#processes.delete(guest);
     const observed = await this.#deps.driver.poll(guests);
     for (const { guest, process } of observed) if (process !== undefined) this.#processes.set(guest, process);
-    done(observed);
+    // Holding writes back replaces a reset, and may end in one, so a host without a watchdog device does neither.
+    const isGuarded = typeof this.#deps.guard.report(this.#deps.clock.now()).guard === "number";
+    const holds = isGuarded || this.#deps.machine.holdback !== undefined;
+    done(holds ? observed : observed.map(({ storagePaths: _, ...observation }) => observation));
   }
 
   #guests(): readonly TrackedGuest[] {
@@ -172,7 +195,7 @@ export class DeadManRunner {
 
   #writeHeartbeat(now: Now): void {
     const { guard, driver, machine } = this.#deps;
-    const { frozen, undoneResumes } = machine;
+    const { frozen, holdback, undoneResumes } = machine;
     const { bootId, degraded } = this.#init;
     const { problem, ...report } = guard.report(now);
     const reasons = problem === undefined ? this.#heldDisks.messages : [problem, ...this.#heldDisks.messages];
@@ -194,6 +217,7 @@ export class DeadManRunner {
       degraded: [...degraded, ...driver.degraded, ...reasons],
       withoutDisks: this.#freedDisks.guests,
       frozen,
+      ...(holdback && { holdback }),
       ...(undoneResumes.length > 0 && { undoneResumes }),
     };
     const text = JSON.stringify(state);

@@ -78,6 +78,7 @@ export async function runDeadMan(settings: DeadManSettings, problems: readonly s
       guests: owned.kind === "known" ? owned.guests : [],
       withoutDisks: before?.bootId === bootId ? (before.withoutDisks ?? []) : [],
       frozen: before?.bootId === bootId ? (before.frozen ?? []) : [],
+      ...(before?.bootId === bootId && before.holdback && { holdback: before.holdback }),
       degraded,
     },
   );

@@ -1,6 +1,14 @@
 /** Unlike the cgroup freezer, SIGSTOP needs no dedicated cgroup and shows which threads are blocked in the kernel. */
 import type { FrozenState, GuestId, ProcessIdentity } from "@berth/claims";
-import { type GuestStorage, hasOfflineDevice, isOnReplica, MountProbes, openFiles, type WritableFile, writableFiles } from "@berth/storage";
+import {
+  type GuestStorage,
+  hasOfflineDevice,
+  isOnReplica,
+  MountProbes,
+  openFiles,
+  type WritableFile,
+  writableFiles,
+} from "@berth/storage";
 import { hasEnded, isAlive, threadStates } from "./guest-process.ts";
 
 export class QemuFreezer {

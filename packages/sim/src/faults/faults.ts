@@ -41,6 +41,8 @@ export interface FaultShapes {
   readonly outage: Lasting;
   /** These hosts lose access to the guests' storage, or only their probes do. */
   readonly "storage-cut": Lasting & { readonly hosts: readonly number[]; readonly probesOnly?: true };
+  /** Removes the dead-man's block of the storage, which cannot be added again while the fault lasts. */
+  readonly "network-reload": Lasting & { readonly host: number };
   readonly weather: Lasting & {
     readonly loss: number;
     readonly duplicate: number;

@@ -70,6 +70,12 @@ const networkFaults = {
         if (probesOnly) fleet.machineAt(host).storage.probeCuts += by;
         else fleet.machineAt(host).storage.cut(by);
     }),
+  "network-reload": ({ host, forMs }, { fleet }) =>
+    during(fleet, forMs, "", (by) => {
+      const { storage } = fleet.machineAt(host);
+      storage.blockFaults += by;
+      if (by > 0) storage.setBlocked(false);
+    }),
   weather: ({ loss, duplicate, late, lateMs, forMs }, { fleet }) =>
     during(fleet, forMs, "network quality is back to normal", (by) => {
       fleet.network.quality = by > 0 ? { ...healthyLink, loss, duplicate, late, lateMs } : healthyLink;

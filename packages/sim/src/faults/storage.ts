@@ -23,12 +23,17 @@ export interface StorageWindow {
 export function withStorage(spec: FleetSpec, window: StorageWindow): FleetSpec {
   const random = Prng.stream(spec.seed, "storage");
   const hasClone = spec.faults.some(({ kind }) => kind === "clone");
+  const isUnblockable = Prng.stream(spec.seed, "holdback").chance(0.25);
   const disks = spec.guests.map(() => randomDisk(random));
   const guests = spec.guests.map((guest, index) => {
     // Two guest names for the same disk share its storage, and both need a fence.
     const generated = disks[guest.twinOf ?? index] ?? plainDisk;
     // A clone claims guests under the original's identity, so there is no previous owner to fence from their disks.
-    const disk: DiskSpec = hasClone ? { ...generated, client: "process" } : generated;
+    const disk: DiskSpec = {
+      ...generated,
+      ...(hasClone && { client: "process" }),
+      ...(isUnblockable && { isUnblockable }),
+    };
     // These guests may run twice, by their mode or from before the fleet existed. Disk locks would prevent that.
     if (guest.mode === "gossip" || guest.changesMode === true || guest.runsAlreadyOn.length > 1) return guest;
     const fencesDisk = disk.client === "kernel" && disk.kind === "no locks" && !window.hasWatchdog;

@@ -18,6 +18,8 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   outage: (f) => `the whole network is down, for ${seconds(f.forMs)}`,
   "storage-cut": (f, n) =>
     `the guests' storage ${f.probesOnly ? "fails the probes of" : "is unreachable from"} ${n.hosts(f.hosts)}, for ${seconds(f.forMs)}`,
+  "network-reload": (f, n) =>
+    `a reload of the network removes the routing rules of ${n.host(f.host)}, for ${seconds(f.forMs)}`,
   weather: (f) =>
     `degraded network for ${seconds(f.forMs)}: ${percent(f.loss)} lost, ${percent(f.duplicate)} duplicated, ${percent(f.late)} delayed by up to ${seconds(f.lateMs)}`,
   delay: (f, n) =>
@@ -112,13 +114,10 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
     `an operator resets the quorum on ${n.host(f.host)}: voters ${n.hosts(f.voters)}; dead: ${n.hosts(f.dead) || "none"}`,
   "host-lost": (f, n) => `${n.host(f.host)} is lost: it loses power and never comes back`,
   clone: (f, n) => `${n.host(f.host)} comes up with a copy of the disk of ${n.host(f.of)}, identity included`,
-  "lost-fsync": (f, n) =>
-    `the disk of ${n.host(f.host)} acknowledges syncs without persisting them`,
+  "lost-fsync": (f, n) => `the disk of ${n.host(f.host)} acknowledges syncs without persisting them`,
   drift: (f, n) => `the clock of ${n.host(f.host)} runs at ${f.rate} of true time`,
-  "both-stopped": (f, n) =>
-    `agent and dead-man of ${n.host(f.host)} are both stopped for ${seconds(f.forMs)}`,
-  "blind-freeze": (f, n) =>
-    `an outer hypervisor pauses ${n.host(f.host)} for ${seconds(f.forMs)}, clocks included`,
+  "both-stopped": (f, n) => `agent and dead-man of ${n.host(f.host)} are both stopped for ${seconds(f.forMs)}`,
+  "blind-freeze": (f, n) => `an outer hypervisor pauses ${n.host(f.host)} for ${seconds(f.forMs)}, clocks included`,
 };
 
 export function faultText(spec: FleetSpec, fault: Fault): string {

@@ -381,6 +381,7 @@ export class AgentProcess {
         frozen,
         surrendered,
         undoneResumes,
+        holdsWrites: machine.holdsWrites,
       });
     }
     this.#reportRemains();

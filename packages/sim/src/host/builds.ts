@@ -4,7 +4,7 @@ import { Standby, type StandbyPorts } from "@berth/claims/standby";
 import { createHostWith, productionRules, type Rules } from "@berth/claims/testing";
 
 /** The part of the dead-man that the simulator uses, so that a mutant can supply a different implementation. */
-export type DeadManCore = Pick<DeadMan, "step" | "takeReady" | "frozen" | "undoneResumes">;
+export type DeadManCore = Pick<DeadMan, "step" | "takeReady" | "frozen" | "holdback" | "undoneResumes">;
 
 /** Factories for the state machines under test. A mutant substitutes weakened versions. */
 export interface Builds {

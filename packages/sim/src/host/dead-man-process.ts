@@ -1,4 +1,5 @@
 import {
+  type BlockerPort,
   type CallOutcome,
   type DeadManAction,
   DeadManLoop,
@@ -24,6 +25,12 @@ import type { Operation } from "./hypervisor.ts";
 const idlePollMs = 500;
 /** How long the dead-man waits for libvirt to report a guest's state. */
 const stateDeadlineMs = 100;
+/** The one server of the kernel's clients. */
+const storagePaths = [{ address: "nas", port: 2049 }];
+/** How long `ip` takes. */
+const blockMs = 20;
+/** How long an operator takes to reboot a fenced host that status asks to be rebooted. */
+const operatorMs = 15_000;
 
 export class DeadManProcess {
   readonly #machine: ProcessHost;
@@ -32,6 +39,7 @@ export class DeadManProcess {
   readonly #loop: DeadManLoop;
   #alive = true;
   #stopped = false;
+  #awaitsOperator = false;
   #held: (() => void)[] = [];
   #timer: Scheduled | undefined;
   #onPoll = (): void => this.#whenAwake(() => this.#loop.poll());
@@ -100,6 +108,7 @@ export class DeadManProcess {
       kill: (action) => this.#kill(action),
       killTools: () => machine.tools.killAll(),
       freezer: this.#freezer(),
+      blocker: this.#blocker(),
       publish: (verdict, now) => {
         const { feed } = machine;
         const isOver = feed === undefined || holderRemainingMs(feed.deadline, now) <= 0;
@@ -108,12 +117,57 @@ export class DeadManProcess {
         machine.frozenGuests = frozen.map(({ guest }) => guest);
         machine.surrenderedGuests = frozen.filter(({ surrendered }) => surrendered).map(({ guest }) => guest);
         machine.undoneResumes = this.#core.undoneResumes;
+        this.#noteHoldback();
         machine.heartbeat += 1;
         machine.watchdog.verdict = verdict;
       },
       log: ({ text }) => {
         if (this.#ports.verbose) this.#ports.log(machine.name, `dead-man: ${text}`);
       },
+    };
+  }
+
+  #noteHoldback(): void {
+    const { holdback } = this.#core;
+    this.#machine.holdsWrites = holdback !== undefined && holdback.guests.length > 0;
+    if (holdback?.isFenced !== true || this.#awaitsOperator) return;
+    this.#awaitsOperator = true;
+    const reboot = (): void => {
+      if (!this.#alive) return;
+      this.#ports.log(this.#machine.name, "an operator reboots the fenced host");
+      this.#ports.resetHost(this.#machine.node);
+    };
+    this.#ports.queue.after(operatorMs, reboot, undefined);
+  }
+
+  #blocker(): BlockerPort {
+    const { hypervisor, storage } = this.#machine;
+    const later = (work: () => () => void): void => {
+      const run = (): void => {
+        if (this.#alive) this.#hold(work());
+      };
+      this.#ports.queue.after(blockMs, run, undefined);
+    };
+    return {
+      block: (paths, _isNew, done) =>
+        later(() => {
+          const missing = storage.isBlocked ? [] : paths;
+          if (storage.blockFaults === 0) storage.setBlocked(true);
+          const outcome = storage.isBlocked ? { missing } : { missing, problem: "the rule was refused" };
+          return () => done(outcome);
+        }),
+      unblock: (_paths, done) =>
+        later(() => {
+          storage.setBlocked(false);
+          return () => done(undefined);
+        }),
+      findUnlisted: (done) =>
+        later(() => {
+          const listed = new Set(this.#machine.feed?.guests.map(({ guest }) => guest));
+          const unlisted = [...hypervisor.processes.keys()].filter((guest) => !listed.has(guest));
+          return () =>
+            done(unlisted.map((guest) => ({ guest, paths: storage.isBlockable(guest) ? storagePaths : [] })));
+        }),
     };
   }
 
@@ -135,7 +189,7 @@ export class DeadManProcess {
         if (process === undefined) return { kind: "gone" };
         if (process.isFrozen !== true || process.unkillable || process.isDying) return { kind: "executing" };
         const holdsLocks = storage.holdsLock(process);
-        const waits = (holdsLocks || storage.usesKernelClient(guest)) && storage.lostMs !== undefined;
+        const waits = (holdsLocks || storage.usesKernelClient(guest)) && storage.isLostFor(guest);
         return { kind: "frozen", storage: waits ? "waits" : "responds", holdsLocks };
       },
       thaw: (guest, { pid }) => {
@@ -188,7 +242,8 @@ export class DeadManProcess {
   }
 
   #observation(): DeadManObservation[] {
-    const { hypervisor, storage } = this.#machine;
+    const { hypervisor, storage, watchdog } = this.#machine;
+    const isGuarded = typeof watchdog.guard === "number";
     const blind = !hypervisor.libvirtdUp || hypervisor.slowness * 2 > stateDeadlineMs;
     const isPresent = ({ isDying }: GuestProcess) => !isDying || this.#ports.flaws.zombieIsGone !== true;
     return [...hypervisor.processes.values()].filter(isPresent).map((process) => ({
@@ -201,6 +256,7 @@ export class DeadManProcess {
             : "running",
       process: { pid: process.pid, startTicks: process.startTicks },
       kernelStorage: storage.usesKernelClient(process.guest),
+      ...(isGuarded && storage.isBlockable(process.guest) && { storagePaths }),
     }));
   }
 }

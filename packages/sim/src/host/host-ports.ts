@@ -66,6 +66,7 @@ export interface ProcessHost {
   frozenGuests: readonly string[];
   surrenderedGuests: readonly string[];
   undoneResumes: readonly string[];
+  holdsWrites: boolean;
   readonly requestCost: RequestCost | undefined;
   readonly isPolicyBroken: boolean;
   /** True time at which an agent on this host received the current policy, or infinity if none has. */

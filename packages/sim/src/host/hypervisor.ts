@@ -59,7 +59,7 @@ export class Hypervisor {
   #listener: HypervisorListener;
   #shutDown = (process: GuestProcess): void => {
     // A guest that cannot write to its disk does not finish shutting down.
-    if (this.isExecuting(process) && this.#storage.lostMs === undefined) this.end(process, "shutdown");
+    if (this.isExecuting(process) && !this.#storage.isLostFor(process.guest)) this.end(process, "shutdown");
   };
 
   constructor(
@@ -245,7 +245,7 @@ export class Hypervisor {
       // A plain start discards the managed save image.
       if (call.operation === "start") this.saved.delete(call.guest);
       const created = this.#create(call.guest, this.#queue.nowMs, call.isManual);
-      if (created === undefined) return this.#storage.lostMs === undefined ? "held" : "failed";
+      if (created === undefined) return this.#storage.isLostFor(call.guest) ? "failed" : "held";
       if (call.isManual) this.setPaused(created, false);
       return "done";
     }
@@ -275,7 +275,7 @@ export class Hypervisor {
 
   /** A managed save fails without storage, because pending I/O cannot drain. */
   #save(process: GuestProcess): CallResult {
-    if (this.#storage.lostMs !== undefined) return "failed";
+    if (this.#storage.isLostFor(process.guest)) return "failed";
     this.saved.set(process.guest, process);
     this.end(process, "save");
     return "done";

@@ -73,6 +73,7 @@ export class Machine implements ProcessHost {
   frozenGuests: readonly string[] = [];
   surrenderedGuests: readonly string[] = [];
   undoneResumes: readonly string[] = [];
+  holdsWrites = false;
   /** With an unreadable policy, a running agent keeps its own copy; a newly started one knows of no guest. */
   requestCost: RequestCost | undefined;
   isPolicyBroken = false;
@@ -298,6 +299,7 @@ export class Machine implements ProcessHost {
     this.frozenGuests = [];
     this.surrenderedGuests = [];
     this.undoneResumes = [];
+    this.holdsWrites = false;
   }
 
   #powerOn(): void {

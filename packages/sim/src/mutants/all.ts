@@ -11,6 +11,7 @@ import { directedMutants } from "./directed.ts";
 import { guardMutants } from "./guards.ts";
 import { guestMutants } from "./guest.ts";
 import { jobMutants } from "./jobs.ts";
+import { lateWriteMutants } from "./late-writes.ts";
 import { leaseExtenderMutants } from "./lease-extender.ts";
 import { lifetimeMutants } from "./lifetimes.ts";
 import { lostStoreMutants } from "./lost-store.ts";
@@ -59,6 +60,7 @@ export const mutants: readonly Mutant[] = [
   ...collectionMutants,
   ...outageMutants,
   ...guardMutants,
+  ...lateWriteMutants,
 ];
 
 /** @throws RangeError if no mutant has this name */

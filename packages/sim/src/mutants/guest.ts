@@ -112,6 +112,7 @@ function inertDeadMan(): DeadManCore {
   let nextWakeMs = 0;
   return {
     frozen: [],
+    holdback: undefined,
     undoneResumes: [],
     step: (_event, now) => {
       nextWakeMs = now.bootMs + 100;

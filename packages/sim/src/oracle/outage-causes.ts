@@ -140,7 +140,9 @@ const exceptions: Causes = {
   },
   // A reset is justified if a process is stuck in the kernel, or the dead-man, libvirtd or the storage is impaired.
   "cannot be stopped": (disruption) => {
-    const { request: order, machine, oracle } = disruption;
+    const { kind, request: order, machine, process, oracle } = disruption;
+    // Holding writes back replaces a reset, and pauses the other guests on the same storage.
+    if (kind === "pause" && machine.holdsWrites && machine.storage.isBlockable(process.guest)) return true;
     if (order !== "reset") return false;
     const isStuck = [...machine.hypervisor.processes.values()].some(({ unkillable, isDying }) => unkillable || isDying);
     const { impairedMs, kernelWritesMs } = disruption.host;

@@ -263,7 +263,7 @@ export class OutageOracle implements OutageEvidence {
       if (isDiskSlow || machine.agent?.halted === true || machine.deadMan?.halted === true) host.stalledMs = nowMs;
       if (nowMs - host.stalledMs > decisionMs) host.promptMs = nowMs;
       if (!hypervisor.libvirtdUp || hypervisor.isSlow || machine.deadMan?.halted !== false) host.impairedMs = nowMs;
-      if (machine.storage.lostMs !== undefined) host.impairedMs = nowMs;
+      if (machine.storage.lostMs !== undefined || machine.storage.isBlocked) host.impairedMs = nowMs;
       if (hypervisor.processes.size === 0) continue;
       const inc = incarnationOf(machine);
       const isLong = nowMs - this.reach.of(machine).leaseDueMs >= grantMs(profile);

@@ -66,5 +66,6 @@ function readDisk(tokens: Tokens): DiskSpec {
   };
   const word = tokens.word("locks, no-locks or fences");
   const kind = kinds[word] ?? tokens.fail(`"${word}" is not locks, no-locks or fences`);
+  if (tokens.take("fibre-channel")) return { kind, client: "kernel", isUnblockable: true };
   return { kind, client: tokens.take("in-kernel") ? "kernel" : "process" };
 }

@@ -138,6 +138,7 @@ const readers: Readonly<Record<FaultBody["kind"], (tokens: Tokens) => FaultBody>
   deaf: (w) => ({ kind: "deaf", host: w.node(), forMs: w.forMs() }),
   mute: (w) => ({ kind: "mute", host: w.node(), forMs: w.forMs() }),
   outage: (w) => ({ kind: "outage", forMs: w.forMs() }),
+  "network-reload": (w) => ({ kind: "network-reload", host: w.node(), forMs: w.forMs() }),
   "storage-cut": (w) => ({ kind: "storage-cut", hosts: w.nodes(), forMs: w.forMs() }),
   weather: (w) => {
     w.expect("loss");

@@ -24,6 +24,8 @@ export interface DiskSpec {
    * @default false
    */
   readonly clientEnforcesLock?: boolean;
+  /** The kernel's client does not use TCP, as with Fibre Channel, so its writes cannot be held back. @default false */
+  readonly isUnblockable?: boolean;
 }
 
 /** The default storage. It has no locks, so that safety depends on the protocol alone. */
@@ -63,12 +65,18 @@ export class GuestDisk {
   readonly kind: DiskKind;
   readonly client: DiskClient;
   readonly clientEnforcesLock: boolean;
+  /** Whether the dead-man can hold back the writes to this disk. All such disks are on one server. */
+  readonly isBlockable: boolean;
   readonly #leaseMs: number;
   /** The connection that holds the lock, as the storage sees it. */
   holder: Connection | undefined;
   #lender: Connection | undefined;
 
-  constructor(name: string, { kind, client, leaseMs = lockLeaseMs, clientEnforcesLock = false }: DiskSpec) {
+  constructor(
+    name: string,
+    { kind, client, leaseMs = lockLeaseMs, clientEnforcesLock = false, isUnblockable }: DiskSpec,
+  ) {
+    this.isBlockable = client === "kernel" && isUnblockable !== true;
     this.clientEnforcesLock = clientEnforcesLock;
     this.#leaseMs = leaseMs;
     this.name = name;

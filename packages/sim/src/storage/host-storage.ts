@@ -25,7 +25,12 @@ export class HostStorage implements StorageContact {
   lostMs: number | undefined;
   /** The number of faults that fail this host's probes but leave its guests' I/O alone. */
   probeCuts = 0;
+  /** The number of faults that keep the dead-man from adding its block. */
+  blockFaults = 0;
   steady = false;
+  /** The contact of the kernel's clients, which the dead-man's block also cuts. */
+  readonly #blockable: { lostMs: number | undefined } = { lostMs: undefined };
+  #isBlocked = false;
   readonly #queue: EventQueue;
   readonly #random: Prng;
   readonly #diskOf: (guest: string) => GuestDisk;
@@ -52,7 +57,7 @@ export class HostStorage implements StorageContact {
     const connection: Connection = {
       process,
       disk,
-      contact: this,
+      contact: this.#contactOf(disk),
       open: false,
       executes: false,
       waits: false,
@@ -60,7 +65,7 @@ export class HostStorage implements StorageContact {
       drained: [],
       severed: false,
     };
-    if (this.lostMs !== undefined || !(process.isMoving || disk.take(connection, this.#queue.nowMs))) return false;
+    if (isLost(connection) || !(process.isMoving || disk.take(connection, this.#queue.nowMs))) return false;
     this.#connections.set(process, connection);
     return true;
   }
@@ -69,7 +74,7 @@ export class HostStorage implements StorageContact {
   reopen(process: GuestProcess): boolean {
     const connection = this.#connections.get(process);
     if (connection === undefined || connection.open) return true;
-    return this.lostMs === undefined && connection.disk.take(connection, this.#queue.nowMs);
+    return !isLost(connection) && connection.disk.take(connection, this.#queue.nowMs);
   }
 
   /** Called when the guest begins to execute, which retries interrupted requests and writes. */
@@ -77,7 +82,7 @@ export class HostStorage implements StorageContact {
     const connection = this.#connections.get(process);
     if (connection === undefined) return;
     connection.executes = true;
-    if (this.lostMs === undefined) this.#land(connection, false);
+    if (!isLost(connection)) this.#land(connection, false);
     else connection.waits = true;
   }
 
@@ -86,7 +91,7 @@ export class HostStorage implements StorageContact {
     const connection = this.#connections.get(process);
     if (connection === undefined) return;
     connection.executes = false;
-    connection.waits ||= this.#cuts > 0;
+    connection.waits ||= this.#isCut(connection);
   }
 
   /** Calls `done` when the process has no request in flight. QEMU responds to a `stop` only then. */
@@ -114,7 +119,7 @@ export class HostStorage implements StorageContact {
   /** A kernel client waits for its server even if the guest is idle. */
   whenUnlocked(process: GuestProcess, done: () => void): void {
     const connection = this.#connections.get(process);
-    if (connection?.disk.client === "kernel" && this.#cuts > 0) connection.drained.push(done);
+    if (connection?.disk.client === "kernel" && this.#isCut(connection)) connection.drained.push(done);
     else done();
   }
 
@@ -127,7 +132,7 @@ export class HostStorage implements StorageContact {
   /** Called when a frozen process continues. It retries its pending requests even if the guest is paused. */
   thawed(process: GuestProcess): void {
     const connection = this.#connections.get(process);
-    if (connection?.waits !== true || this.lostMs !== undefined) return;
+    if (connection?.waits !== true || isLost(connection)) return;
     this.#land(connection, false);
     this.#free(connection, 1, writeMaxMs);
   }
@@ -177,6 +182,24 @@ export class HostStorage implements StorageContact {
     return this.#diskOf(guest).client === "kernel";
   }
 
+  isBlockable(guest: string): boolean {
+    return this.#diskOf(guest).isBlockable;
+  }
+
+  /** Whether the guest's disk is unreachable, because of a fault or of the dead-man's block. */
+  isLostFor(guest: string): boolean {
+    return this.#contactOf(this.#diskOf(guest)).lostMs !== undefined;
+  }
+
+  get isBlocked(): boolean {
+    return this.#isBlocked;
+  }
+
+  setBlocked(isBlocked: boolean): void {
+    this.#isBlocked = isBlocked;
+    this.#updateContact(false);
+  }
+
   lateWrites(guest: string, hasFence: boolean): LateWrites {
     const { client, kind } = this.#diskOf(guest);
     if (client === "process") return "none";
@@ -211,6 +234,7 @@ export class HostStorage implements StorageContact {
     this.#off = !powered;
     this.#asleep = false;
     if (!powered) this.#orphans = [];
+    this.#isBlocked &&= powered;
     this.#updateContact(false);
   }
 
@@ -221,26 +245,39 @@ export class HostStorage implements StorageContact {
 
   #updateContact(waking: boolean): void {
     const isReachable = this.#cuts === 0 && !this.#off && !this.#asleep;
-    if (!isReachable) this.lostMs ??= this.#queue.nowMs;
-    else if (this.lostMs !== undefined) this.#regained(waking);
+    const regained = new Set<StorageContact>();
+    const update = (contact: { lostMs: number | undefined }, isUp: boolean): void => {
+      if (isUp && contact.lostMs !== undefined) regained.add(contact);
+      contact.lostMs = isUp ? undefined : (contact.lostMs ?? this.#queue.nowMs);
+    };
+    update(this, isReachable);
+    update(this.#blockable, isReachable && !this.#isBlocked);
+    if (regained.size > 0) this.#regained(({ contact }) => regained.has(contact), waking);
+  }
+
+  #contactOf(disk: GuestDisk): StorageContact {
+    return disk.isBlockable ? this.#blockable : this;
+  }
+
+  #isCut({ disk }: Connection): boolean {
+    return this.#cuts > 0 || (this.#isBlocked && disk.isBlockable);
   }
 
   /** Called when contact returns. All pending writes land, including those of ended processes. */
-  #regained(waking: boolean): void {
-    this.lostMs = undefined;
-    const orphans = this.#orphans;
-    this.#orphans = [];
+  #regained(isBack: (connection: Connection) => boolean, waking: boolean): void {
+    const orphans = this.#orphans.filter(isBack);
+    this.#orphans = this.#orphans.filter((connection) => !isBack(connection));
     for (const connection of orphans) this.#land(connection, waking);
     for (const connection of this.#connections.values()) {
-      if (connection.severed && connection.process.isFrozen === true) continue;
+      if (!isBack(connection) || (connection.severed && connection.process.isFrozen === true)) continue;
       if (connection.waits || connection.executes) this.#land(connection, waking);
       this.#free(connection, 1, writeMaxMs);
     }
-    for (const connection of this.#closing.splice(0)) connection.disk.close(connection);
+    for (const connection of this.#closing.splice(0)) this.#close(connection);
   }
 
   #close(connection: Connection): void {
-    if (this.lostMs === undefined) connection.disk.close(connection);
+    if (!isLost(connection)) connection.disk.close(connection);
     else this.#closing.push(connection);
   }
 
@@ -254,4 +291,8 @@ export class HostStorage implements StorageContact {
     for (const done of connection.drained.splice(0))
       this.#queue.after(this.#random.between(minMs, maxMs), done, undefined);
   }
+}
+
+function isLost({ contact }: Connection): boolean {
+  return contact.lostMs !== undefined;
 }

@@ -50,7 +50,10 @@ export async function blockPaths(paths: readonly StoragePath[], isNew: boolean):
     const after = await readBlocks(paths);
     const open = paths.find((path) => !isBlocked(after, path));
     if (open === undefined) return { missing };
-    return { missing, problem: `${open.address} is this host's own address, or another rule of priority 0 comes first` };
+    return {
+      missing,
+      problem: `${open.address} is this host's own address, or another rule of priority 0 comes first`,
+    };
   } catch (error) {
     return { missing, problem: reasonOf(error) };
   }

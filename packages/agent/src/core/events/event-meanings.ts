@@ -160,6 +160,7 @@ export const eventMeanings: Readonly<Record<string, Readonly<Record<string, stri
     ENDS: "The dead-man stops.",
     FROZEN: "The guest was frozen.",
     HEARTBEAT_FAILED: "The dead-man cannot write its heartbeat.",
+    HOLDBACK_FAILED: "The dead-man cannot block or unblock a path to the storage, or has found one open.",
     KILLED: "The guest was killed.",
     BARRIER_FAILED: "The dead-man could not note on the storage that the guest has unrecorded disks or firmware state.",
     KILL_FAILED: "The kernel refused to kill the guest.",
@@ -172,5 +173,7 @@ export const eventMeanings: Readonly<Record<string, Readonly<Record<string, stri
     OWNER_UNGUARDED: "A guest does not fail over, because its silent host has no watchdog device.",
     WATCHDOG_ARMED: "The dead-man stops while guests run, so the watchdog device stays armed.",
     WATCHDOG_STOPPED: "Guests cannot be stopped, so the watchdog device is no longer fed.",
+    WRITES_HELD_BACK: "The paths to the guest's storage are blocked, so that its writes in flight wait.",
+    WRITES_RELEASED: "The lease is back, so the paths to the storage are open again.",
   },
 };

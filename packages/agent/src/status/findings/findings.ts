@@ -40,6 +40,14 @@ export const findingRules = {
       "A definition was probably copied. Compare the disks with `virsh domblklist NAME`, and redefine the copy without its <uuid>.",
     find: guests.sharesUuid,
   },
+  WRITES_HELD_BACK: {
+    level: "now",
+    alert: { of: "fleet", after: "1m" },
+    title: "Writes held back",
+    whatToDo:
+      "Restore the host's network, and reboot the host if it was fenced. Never remove its routing rules: the writes could corrupt disks.",
+    find: hosts.writesHeldBack,
+  },
   NO_LEASE: {
     level: "now",
     alert: { of: "host", after: "1m" },

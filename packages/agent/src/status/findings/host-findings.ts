@@ -221,8 +221,22 @@ export function fleetKeyAlone({ status: { troubles = [] } }: FindingInput): Find
   };
 }
 
+function isHoldback({ code }: FindingInput["status"]["troubles"][number]): boolean {
+  return code === "WRITES_HELD_BACK";
+}
+
+export function writesHeldBack({ status: { troubles = [] } }: FindingInput): FindingResult | undefined {
+  const problems = troubles.filter(isHoldback);
+  if (problems.length === 0) return undefined;
+  const names = [...new Set(problems.map(({ host }) => host))];
+  return {
+    headline: `${listed(names)} ${verb(names, "holds", "hold")} writes back from the storage`,
+    lines: problems.map(({ host, text }) => `${host}: ${text}`),
+  };
+}
+
 export function hostProblems({ status: { troubles = [] } }: FindingInput): FindingResult | undefined {
-  const others = troubles.filter((problem) => !isKeyAlone(problem));
+  const others = troubles.filter((problem) => !isKeyAlone(problem) && !isHoldback(problem));
   if (others.length === 0) return undefined;
   const names = [...new Set(others.map(({ host }) => host))];
   return {

@@ -38,7 +38,7 @@ export class DeadManMonitor {
     this.#sign = "alive";
     this.#heartbeat = sign.heartbeat;
     this.#aliveAt = now;
-    const { guard, isArmed = false, expiredMs, frozen = [], undoneResumes } = sign.heartbeat;
+    const { guard, isArmed = false, expiredMs, frozen = [], undoneResumes, holdback } = sign.heartbeat;
     const surrendered = frozen.flatMap((each) => (each.surrendered ? each.guest : []));
     const stopped = expiredMs === undefined ? {} : { stoppedMs: expiredMs };
     return {
@@ -49,6 +49,7 @@ export class DeadManMonitor {
       frozen: frozen.map(({ guest }) => guest),
       ...(surrendered.length > 0 && { surrendered }),
       ...(undoneResumes !== undefined && { undoneResumes }),
+      ...(holdback !== undefined && holdback.guests.length > 0 && { holdsWrites: true }),
     };
   }
 

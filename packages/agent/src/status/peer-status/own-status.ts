@@ -18,6 +18,7 @@ import type { DeadManMonitor } from "../health/dead-man-monitor.ts";
 import type { DiskSpaceMonitor } from "../health/disk-space-monitor.ts";
 import type { GuestHealth } from "../health/guest-health.ts";
 import type { HealthMonitor } from "../health/health-monitor.ts";
+import { holdbackProblems } from "../health/holdback-problems.ts";
 import { clonedHosts, lostNameProblem } from "../health/host-problems.ts";
 import type { RollbackDetector } from "./rollback-detector.ts";
 
@@ -111,6 +112,7 @@ export class OwnStatus {
     const { home, policy, network, store, membership, guestHealth, diskSpace, rollbacks } = this.#sources;
     const runsQemu = home.hypervisor && this.#sources.hypervisors.uris.includes("qemu:///system");
     const byCode = {
+      WRITES_HELD_BACK: holdbackProblems(this.#sources.deadMan.heartbeat?.holdback),
       STATE_DISK_LOW: [diskSpace.space?.problem],
       FLEET_KEY_ALONE: [this.#keyCopies.warning(membership.members)],
       HOST_RENAMED: home.hypervisor ? [lostNameProblem(home.self, policy.inForce)] : [],

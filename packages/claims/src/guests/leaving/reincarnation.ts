@@ -43,7 +43,7 @@ export function clearOldIncarnation(context: ControllerContext, isSameBoot: bool
     isSameBoot &&
     !isFrozen(context, g) &&
     rules.pins.survivesFence(isActive(g) ? needsNoLease(context, g) : awaitsLastRecord(g));
-  if (here.frozen.size > 0) context.feedChanged();
+  if (here.frozen.size > 0 || here.holdsWrites) context.feedChanged();
   let pending = here.hypervisor && !here.observedOnce ? 1 : 0;
   for (const g of context.all.values()) {
     if (!isOld(g) || survives(g)) continue;
@@ -54,7 +54,7 @@ export function clearOldIncarnation(context: ControllerContext, isSameBoot: bool
     }
     if (isActive(g) || mayStillStart || g.resumeInFlight) pending += 1;
   }
-  if (!rules.mayReincarnate(pending)) return false;
+  if (!rules.mayReincarnate(pending) || !rules.lateWrites.mayRejoin(here.holdsWrites)) return false;
   const ended: [GuestId, number][] = [];
   for (const g of context.all.values()) {
     const claim = ownedClaim(g);

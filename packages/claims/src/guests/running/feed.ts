@@ -28,6 +28,7 @@ export function buildFeed(
   here.leaseEndMs = holder.validUntil?.bootMs ?? Math.min(here.leaseEndMs, now.bootMs);
   const times = { ...deadManTimes(context), ...(deadline === passedDeadline && { endedMs: here.leaseEndMs }) };
   const { inc } = context.holder.identity;
+  const fence = holder.isFenced && here.holdsWrites && { isFenced: true as const };
   if (!context.here.policySeen || !context.here.observedOnce) {
     // Without a file, the dead-man stops the guests that the store owns, and kills the tools of every job. A host that
     // has never had a policy has no such guests, and its first job may be the one that writes the policy.
@@ -35,14 +36,14 @@ export function buildFeed(
     if (earlier === undefined) return isNew ? { bootId, inc, deadline, ...times, guests: [] } : undefined;
     // Once fenced, drop `owned` without awaiting the list of domains: frozen guests can block the hypervisor forever.
     const guests = context.holder.isFenced ? earlier.guests.map(({ owned: _, ...guest }) => guest) : earlier.guests;
-    return { bootId, inc, deadline, ...times, guests };
+    return { bootId, inc, ...fence, deadline, ...times, guests };
   }
   const guests: FeedGuest[] = [];
   for (const g of context.all.values()) {
     if (!isProtected(context, g)) continue;
     guests.push(feedGuest(context, g));
   }
-  return { bootId, inc, deadline, ...times, guests };
+  return { bootId, inc, ...fence, deadline, ...times, guests };
 }
 
 function deadManTimes({ rules, holder, membership, here }: ControllerContext): DeadManTimes {
