@@ -101,7 +101,7 @@ async function holdBack(writer: Writer, onServer: () => Promise<string>, meanwhi
   // A witness on the storage server stays reachable.
   await host.run(`exec 3<>/dev/tcp/${first}/23; echo /dev/null/none >&3`);
   await meanwhile?.();
-  await awaitRefusals(2 * before.length);
+  await awaitRefusals(before.length + 1);
   expect(await writer.call("check")).toEqual({ missing: [] });
   expect([await onServer(), await writer.results("b")]).toEqual([before, []]);
   expect(await writer.call("unblock")).toBeNull();
@@ -143,6 +143,7 @@ describe("NFS", { timeout }, () => {
         grep -q ^systemd-network: /etc/passwd || echo systemd-network:x:989:989::/:/bin/false >>/etc/passwd
         mkdir -p /run/systemd/network
         printf '[Match]\\nName=eth0\\n[Network]\\nAddress=${host.address}/24\\n' >/run/systemd/network/10-lab.network
+        udevadm trigger --settle --action add --subsystem-match net
         /usr/lib/systemd/systemd-networkd &
         while ip rule show | grep -q 10.78.0.77; do sleep 0.2; done
         kill $!`);

@@ -62,6 +62,22 @@ withAndWithoutRule(
   },
 );
 
+withAndWithoutRule(
+  "beginning a new incarnation while the dead-man holds writes back",
+  { lateWrites: { ...productionRules.lateWrites, mayRejoin: () => true } },
+  (rules) => {
+    const { fleet, owner } = settled(rules);
+    const m = fleet.machine(owner);
+    m.isPartitioned = true;
+    fleet.advanceUntil(() => fleet.running("g").some((h) => h !== owner), 12_000);
+    m.deadMan = undefined;
+    fleet.deliver(owner, { kind: "dead-man-alive", holdsWrites: true });
+    m.isPartitioned = false;
+    fleet.advance(4_000);
+    return (fleet.view(owner)?.inc ?? 0) > 1 || m.feed?.isFenced !== true;
+  },
+);
+
 test("a voter clock that is 40 % fast, with timings computed for 0.1 %, allows a fence before the host has stopped its guests", () => {
   const { lan } = profiles;
   const deadMs = lan.fenceMs + lan.stopMs;

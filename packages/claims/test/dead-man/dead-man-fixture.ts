@@ -1,7 +1,10 @@
 import type { DeadManObservation, FrozenGuest, FrozenState } from "../../src/base/dead-man-types.ts";
+import type { StopVerdict } from "../../src/base/guard.ts";
+import type { HoldbackState, StoragePath, UnlistedGuest } from "../../src/base/holdback-types.ts";
 import type { DeadManFeed, FeedGuest } from "../../src/base/ready.ts";
 import { holderRemainingMs } from "../../src/base/time.ts";
-import { createDeadMan, DeadManLoop, type DeadManPorts } from "../../src/index.ts";
+import { type DeadMan, DeadManLoop, type DeadManPorts } from "../../src/index.ts";
+import { createDeadManWith, productionRules, type Rules } from "../../src/testing.ts";
 
 export const process = { pid: 7, startTicks: 99 };
 export const guest = (name: string, change: Partial<FeedGuest> = {}): FeedGuest => ({
@@ -27,12 +30,19 @@ export class DeadManFixture {
   file: DeadManFeed | undefined;
   states = new Map<string, DeadManObservation["state"]>();
   /** Calls of these kinds do nothing and do not return, until {@link release}. */
-  hanging = new Set<"suspend" | "let-go">();
+  hanging = new Set<"suspend" | "let-go" | "block" | "unblock">();
   cannotReleaseLocks = false;
   kernelStorage = false;
+  storagePaths: readonly StoragePath[] | undefined;
+  /** The addresses that are blocked. */
+  blocked = new Set<string>();
+  /** Why blocks can be neither added nor removed. */
+  blockProblem: string | undefined;
+  unlisted: readonly UnlistedGuest[] = [];
+  verdict: StopVerdict | undefined;
   /** The state that a process shows after the freeze signal; undefined if the driver refuses to freeze. */
   frozen: FrozenState | undefined = { kind: "frozen", storage: "waits", holdsLocks: true };
-  readonly machine = createDeadMan();
+  readonly machine: DeadMan;
   log: string[] = [];
   notes: string[] = [];
   #now = clock(0);
@@ -45,12 +55,15 @@ export class DeadManFixture {
     guests: readonly string[] = [],
     bootId = "b1",
     frozen: readonly FrozenGuest[] = [],
+    { holdback, rules }: { readonly holdback?: HoldbackState | undefined; readonly rules?: Partial<Rules> } = {},
   ) {
+    this.machine = createDeadManWith({ ...productionRules, ...rules });
     this.file = file;
+    for (const { address } of holdback?.guests.flatMap(({ paths }) => paths) ?? []) this.blocked.add(address);
     for (const g of file?.guests ?? guests.map((name) => guest(name))) this.states.set(g.guest, "running");
     this.loop = new DeadManLoop({ machine: this.machine, ports: this.#ports() });
     this.#now = clock(atMs);
-    this.loop.start(bootId, guests, frozen);
+    this.loop.start(bootId, guests, frozen, holdback);
   }
 
   /** @returns whether the watchdog device has been fed within the last K */
@@ -79,15 +92,17 @@ export class DeadManFixture {
       if (this.hanging.has(kind)) this.#held.push(work);
       else work();
     };
+    const unlessHanging = (kind: "block" | "unblock", work: () => void) =>
+      this.hanging.has(kind) ? this.#held.push(work) : work();
     return {
       now: () => this.#now,
       wakeAt: () => {},
       killTools: () => false,
       readFeed: () => this.file,
       observe: (done) => {
-        const { kernelStorage } = this;
+        const { kernelStorage, storagePaths } = this;
         const living = [...this.states].filter(([, state]) => state !== "off");
-        done(living.map(([name, state]) => ({ guest: name, state, process, kernelStorage })));
+        done(living.map(([name, state]) => ({ guest: name, state, process, kernelStorage, ...(storagePaths && { storagePaths }) })));
       },
       suspend: (name, done) =>
         call("suspend", name, () => {
@@ -105,7 +120,23 @@ export class DeadManFixture {
         inspect: () => this.frozen ?? { kind: "gone" },
         thaw: (name) => record(`thaw ${name}`),
       },
+      blocker: {
+        block: (paths, _isNew, done) =>
+          unlessHanging("block", () => {
+            const missing = paths.filter(({ address }) => !this.blocked.has(address));
+            if (this.blockProblem !== undefined) return done({ missing, problem: this.blockProblem });
+            for (const { address } of paths) this.blocked.add(address);
+            done({ missing });
+          }),
+        unblock: (paths, done) =>
+          unlessHanging("unblock", () => {
+            if (this.blockProblem === undefined) for (const { address } of paths) this.blocked.delete(address);
+            done(this.blockProblem);
+          }),
+        findUnlisted: (done) => done(this.unlisted),
+      },
       publish: (verdict, now) => {
+        this.verdict = verdict;
         const isLeased = this.file !== undefined && holderRemainingMs(this.file.deadline, now) > 0;
         if (isLeased || verdict !== undefined || this.#fedMs === undefined) this.#fedMs = now.bootMs;
       },
