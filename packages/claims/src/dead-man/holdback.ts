@@ -16,8 +16,8 @@ import type { DeadManFeed, FeedGuest, LogEvent } from "../base/ready.ts";
 import type { GuestId, ProcessIdentity } from "../base/types.ts";
 import type { Rules } from "../rules/rules.ts";
 
-/** A check counts for this many polls from its start, so that a slow one does not withdraw the verdict. */
-const checkPolls = 5;
+/** A verdict that rests on a block lasts this many polls, so that the feeder does not miss it. */
+const verdictPolls = 5;
 /** How often unlisted guests are searched for, and frozen ones are inspected. */
 const surveyMs = 500;
 
@@ -39,7 +39,9 @@ export class Holdback {
   readonly #freezing = new Set<GuestId>();
   /** The check or removal in progress. Only one runs at a time, so that they take effect in order. */
   #call: { readonly guests: readonly HeldGuest[]; readonly untilMs: number } | undefined;
+  /** A check counts for K from its start, so that a slow one does not withdraw the verdict. */
   #checkUntilMs = 0;
+  #verdictUntilMs = 0;
   #isSearching = false;
   #nextSurveyMs = 0;
   #problem: string | undefined;
@@ -61,9 +63,9 @@ export class Holdback {
     };
   }
 
-  /** The time (boot time) until which a verdict may rest on the last check. */
+  /** The time (boot time) until which the verdict of the last poll may last. */
   get untilMs(): number {
-    return this.#guests.size === 0 ? Number.POSITIVE_INFINITY : this.#checkUntilMs;
+    return this.#guests.size === 0 ? Number.POSITIVE_INFINITY : Math.min(this.#checkUntilMs, this.#verdictUntilMs);
   }
 
   /** Continues from the state of an earlier dead-man of this boot. No guest counts before the next check. */
@@ -117,7 +119,8 @@ export class Holdback {
     if (this.#guests.size > 0) {
       this.#isFenced ||= feed.isFenced === true || feed.inc !== this.#inc;
       if (this.#deps.rules.lateWrites.mayRelease(isLeased, this.#isFenced)) this.#unblock();
-      else this.#block(nowMs + checkPolls * feed.pollMs);
+      else this.#block(nowMs + feed.stopMs);
+      this.#verdictUntilMs = nowMs + verdictPolls * feed.pollMs;
     }
     if (this.#bystanders.size > 0 || this.#guests.size > 0) this.#survey(feed, isLeased, nowMs);
     if (this.#mustReset() && !this.#isResetLogged)

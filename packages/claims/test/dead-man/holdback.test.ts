@@ -109,10 +109,10 @@ describe("a guest with writes in the kernel", () => {
   test("does not count while the checks hang, and counts again after one has found the block", () => {
     const fixture = held();
     fixture.hanging.add("block");
-    fixture.advance(6_050, 6_500);
+    fixture.advance(6_050, 7_000);
     expect(fixture.verdict).toBeUndefined();
     fixture.release();
-    fixture.advance(6_550, 6_650);
+    fixture.advance(7_050, 7_150);
     expect(fixture.verdict).toBeDefined();
   });
 
