@@ -19,6 +19,14 @@ groups:
           summary: "Duplicate guest UUID (fleet {{ $labels.fleet }})"
           description: "A definition was probably copied. Compare the disks with `virsh domblklist NAME`, and redefine the copy without its <uuid>. `berth status` has the details."
           runbook: "docs/troubleshooting.md#uuid_twice"
+      - alert: BerthWritesHeldBack
+        expr: 'max by (fleet) (berth_finding{code="WRITES_HELD_BACK",level!="itself"}) > 0'
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Writes held back (fleet {{ $labels.fleet }})"
+          description: "Restore the host's network, and reboot the host if it was fenced. Never remove its routing rules: the writes could corrupt disks. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#writes_held_back"
       - alert: BerthNoLease
         expr: 'berth_finding{code="NO_LEASE",level!="itself"} > 0'
         for: 1m

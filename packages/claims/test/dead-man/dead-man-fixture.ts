@@ -47,6 +47,8 @@ export class DeadManFixture {
   notes: string[] = [];
   #now = clock(0);
   #fedMs: number | undefined;
+  /** The device is fed between two polls if the first has given a lasting verdict. */
+  #wasStopped = false;
   #held: (() => void)[] = [];
 
   constructor(
@@ -70,7 +72,7 @@ export class DeadManFixture {
   poll(atMs: number, monoMs = atMs): boolean {
     this.#now = clock(atMs, monoMs);
     this.loop.poll();
-    return atMs - (this.#fedMs ?? atMs) <= (this.file?.stopMs ?? 1_000);
+    return atMs - (this.#fedMs ?? atMs) < (this.file?.stopMs ?? 1_000);
   }
 
   /** Polls every 50 ms. @returns whether the watchdog was fed throughout */
@@ -137,8 +139,10 @@ export class DeadManFixture {
       },
       publish: (verdict, now) => {
         this.verdict = verdict;
-        const isLeased = this.file !== undefined && holderRemainingMs(this.file.deadline, now) > 0;
-        if (isLeased || verdict !== undefined || this.#fedMs === undefined) this.#fedMs = now.bootMs;
+        const leftMs = this.file === undefined ? 0 : holderRemainingMs(this.file.deadline, now);
+        if (leftMs > 0) this.#fedMs = now.bootMs + leftMs;
+        else if (verdict !== undefined || this.#fedMs === undefined || this.#wasStopped) this.#fedMs = now.bootMs;
+        this.#wasStopped = verdict?.untilMs === Number.POSITIVE_INFINITY;
       },
       log: ({ code, text }) => this.notes.push(`${code} ${text}`),
     };
