@@ -33,7 +33,7 @@ test("the finding about unknown storage ends once a DRBD device has come up", as
   const context = { ...hostContext(), config: { ...defaultConfig, stateDir: directory, policyPath } };
   const service = new PolicyService({
     ...context,
-    agent: defaultAgentConfig(directory),
+    agent: { ...defaultAgentConfig(directory), watchdog: "none" },
     eventLog: { write: () => {} },
     protocol: { handle: () => {} },
     hypervisors: new HostHypervisors(context),

@@ -16,8 +16,9 @@ export function withGuards(spec: FleetSpec, window: { times: FaultTimes; fromMs:
   const hasPowerFence = random.chance(0.1);
   const mayBeUnguarded = !has("clone", "wipe-disk", "replace-voter", "reset-quorum") && (hasPowerFence || !isLasting);
   const choices = [3_000, 3_000, 5_000, 12_000, ...(mayBeUnguarded ? (["unguarded", "unguarded"] as const) : [])];
-  const nodes = random.chance(0.4) ? [...Array(nodeCount(spec)).keys()] : [];
-  const guards = Object.fromEntries(nodes.map((node) => [node, random.pick(choices)]));
+  const differs = random.chance(0.4);
+  const nodes = [...Array(nodeCount(spec)).keys()];
+  const guards = Object.fromEntries(nodes.map((node) => [node, differs ? random.pick(choices) : 3_000]));
   const atMs = Math.round(window.fromMs + random.unit() * window.forMs);
   const hang: Fault = {
     atMs,

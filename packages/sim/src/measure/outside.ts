@@ -50,7 +50,7 @@ const outsideFaults: readonly AssumptionViolation[] = [
     },
   },
   {
-    name: "agent and dead-man both stopped, no watchdog",
+    name: "agent and dead-man both stopped, watchdog: none",
     assumption: "the agent or the dead-man runs, or a watchdog device resets the host",
     faults: (_, random) => [{ kind: "both-stopped", host: random.below(3), forMs: 30_000 }],
   },
@@ -76,7 +76,7 @@ const outsideFaults: readonly AssumptionViolation[] = [
     },
   },
   {
-    name: "unkillable process, no watchdog",
+    name: "unkillable process, watchdog: none",
     assumption: "a hypervisor process can be killed, or a watchdog device resets the host",
     faults: (spec, random) => {
       const host = random.below(3);

@@ -12,7 +12,8 @@ export function oracleTimes(spec: FleetSpec, first: Profile): OracleTimes {
   const later = faults.flatMap((fault) => (fault.kind === "change-profile" ? [profiles[fault.profile]] : []));
   const profile = later.reduce<Profile>((a, b) => (b.fenceMs > a.fenceMs ? b : a), first);
   const stretch = 1 + 2 * rho;
-  const allowedMs = Math.max(...[first, ...later].map(({ watchdogMs }) => watchdogMs));
+  const hasDevices = first.watchdogMs > 0 || spec.guards !== undefined;
+  const allowedMs = hasDevices ? Math.max(...[first, ...later].map(({ watchdogMs }) => watchdogMs)) : 0;
   const leastMs = Math.min(...[first, ...later].map(({ stopMs, watchdogMs }) => stopMs + watchdogMs));
   return {
     stretch,

@@ -1,4 +1,4 @@
-import { type Guard, type HostInit, type PromisedGuest, softdogMs } from "@berth/claims";
+import { type Guard, type HostInit, type PromisedGuest, profiles, softdogMs } from "@berth/claims";
 import type { DataSpec } from "../data/guest-data.ts";
 import type { Fault } from "../faults/faults.ts";
 import type { MirrorSpec } from "../replicas/mirror.ts";
@@ -14,7 +14,7 @@ export interface FleetSpec {
   readonly isOrderly?: boolean;
   /** Node numbers of the machines with `standby: false`. @default none */
   readonly withoutStandby?: readonly number[];
-  /** By node number: a device's timeout, no device, or `watchdog: none`. @default softdog */
+  /** By node number: a device's timeout, no device, or `watchdog: none`. @default softdog if the profile has a W */
   readonly guards?: Readonly<Record<number, Guard | "none">>;
   /** Whether a fence device can switch every host off. @default false */
   readonly hasPowerFence?: boolean;
@@ -106,8 +106,8 @@ export function idleGuests(count: number): GuestSpec[] {
   }));
 }
 
-export function guardOf({ guards }: FleetSpec, node: number): Guard | undefined {
-  const guard = guards?.[node] ?? softdogMs;
+export function guardOf({ guards, profile }: FleetSpec, node: number): Guard | undefined {
+  const guard = guards?.[node] ?? (profiles[profile].watchdogMs > 0 ? softdogMs : "none");
   return guard === "none" ? undefined : guard;
 }
 
