@@ -35,7 +35,7 @@ services:
   h1:
     <<: *node
     hostname: h1
-    environment: { BERTH_FOUNDS: "h2 h3 w", BERTH_PROFILE: "${BERTH_PROFILE:-lan}" }
+    environment: { BERTH_FOUNDS: "h2 h3 w", BERTH_PROFILE: "${BERTH_PROFILE:-lan-guarded}" }
     networks: { wire: { ipv4_address: "${BERTH_NET:-10.78.0}.11" } }
   h2:
     <<: *node

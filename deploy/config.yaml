@@ -12,6 +12,6 @@ socket_group: berth
 # Members of this group have read-only access.
 # observer_group: adm
 
-# Resets the host when a guest cannot be stopped any other way; without one, `berth status` reports weakened protection.
-# Its timeout must fit the fleet's profile: see docs/installation.md, "Watchdog device".
+# Resets the host when a guest cannot be stopped any other way. The default is softdog: see docs/installation.md,
+# "Watchdog device". With `none`, guests fail over although a hung host may still run them.
 # watchdog: /dev/watchdog

@@ -16,7 +16,7 @@ linger_ms=3000
 start_ahead_ms=2000
 
 boot='' dead_man=0 timeout_ms=0 named='' held='' problem='' state=idle
-lease_end_ms=0 allowed_ms=0 has_guests=0 needed_ms=0 next_start_ms=0 is_ending=0
+lease_end_ms=0 allowed_ms=0 has_guests=0 needed_ms=0 next_start_ms=0 starter=0 is_ending=0
 devices=() descriptors=()
 
 # Each file has one line, which begins with its version and the boot id (docs/formats.md).
@@ -87,11 +87,22 @@ rest() {
   [ "$state" = failed ] || state=idle
 }
 
+# systemd starts no unit during a shutdown. A dead-man that finds no guest gives its verdict when it is stopped.
+run_dead_man() {
+  # A device is released only when its last descriptor is closed.
+  for descriptor in "$lock" "${descriptors[@]}"; do exec {descriptor}>&-; done
+  : > "$run/watchdog-needs-dead-man"
+  systemctl start "$unit" || ((!is_ending)) || timeout 5 "${0%/*}/../packages/cli/bin/berth.js" dead-man
+  rm -f "$run/watchdog-needs-dead-man"
+}
+
 start_dead_man() {
-  ((now_ms >= next_start_ms && now_ms > lease_end_ms - start_ahead_ms)) && [ ! -e "/proc/$dead_man" ] || return 0
+  ((now_ms >= next_start_ms && (is_ending || now_ms > lease_end_ms - start_ahead_ms))) || return 0
+  [ ! -e "/proc/$dead_man" ] && [ ! -e "/proc/$starter" ] || return 0
   next_start_ms=$((now_ms + 1000))
-  echo "starting $unit, because the lease is about to end and guests may still run"
-  systemctl start --no-block "$unit" {lock}>&- &
+  echo "starting $unit, because guests may still run and the host would otherwise be reset"
+  run_dead_man &
+  starter=$!
 }
 
 # The script is gone after a removal, and after a return to a release that feeds the devices itself.
@@ -108,17 +119,17 @@ while :; do
   if ((!is_needed)); then rest; else
     needed_ms=$now_ms
     if ((is_leased || is_stopped)); then feed; else state=stopped; fi
-    if [ -n "$unit" ] && ((!is_stopped && !is_ending && ${#devices[@]} > 0)); then start_dead_man; fi
+    if [ -n "$unit" ] && ((!is_stopped && ${#devices[@]} > 0)); then start_dead_man; fi
   fi
   # A signal disarms nothing while guests may run. A release without this script has claims that promise no reset.
-  if should_end && { ((!is_needed || is_stopped)) || { [ ! -e "$0" ] && ((is_leased)); }; }; then
+  if should_end && { ((!is_needed || is_stopped || ${#devices[@]} == 0)) || { [ ! -e "$0" ] && ((is_leased)); }; }; then
     disarm
-    [ -e "$0" ] || rm -f "$run"/watchdog-{permit,extension,verdict}
+    [ -e "$0" ] || rm -f "$run"/watchdog-{permit,extension,verdict,devices}
     rm -f "$run/watchdog-state"
     exit 0
   fi
   # A line of constant length replaces the last one without a rename.
   printf '%-127s\n' "1 $boot $now_ms $timeout_ms $state$problem" 1<> "$run/watchdog-state"
-  if [ "$state" = idle ]; then pause=0.1; else pause=0.25; fi
+  if ((${#devices[@]} == 0)); then pause=0.5; elif [ "$state" = idle ]; then pause=0.1; else pause=0.25; fi
   read -r -t $pause -u "$never" _
 done

@@ -1,21 +1,37 @@
 #!/bin/sh
-# Usage: watchdog.sh install|prepare
-# install chooses the watchdog devices that reset this host in time. `berth fleet init --watchdog` runs it.
-# prepare finds the chosen devices and sets their timeout. It runs before each start of the dead-man.
+# Usage: watchdog.sh choose|start|install|prepare
+# choose  selects softdog and free hardware, unless `watchdog` is configured. `berth fleet init` and `join` run it.
+# start   links those devices, or else softdog alone. The dead-man's unit runs it before each start.
+# install also accepts IPMI and hardware without softdog, and configures the choice. The option --watchdog runs it.
+# prepare links the devices that install has chosen. A drop-in of the dead-man's unit runs it.
 set -eu
 umask 022
-seconds=5 class=/sys/class/watchdog ipmi=/sys/module/ipmi_watchdog softdog_identity='Software Watchdog'
+seconds=5 softdog_seconds=3 class=/sys/class/watchdog ipmi=/sys/module/ipmi_watchdog softdog_identity='Software Watchdog'
 bad_options='its module has the option soft_noboot or soft_reboot_cmd'
 config=/etc/berth/conf.d/watchdog.yaml record=/etc/berth/watchdog/device
 # The unit runs a copy of this script, so that the links are also made after a downgrade.
 copy=/etc/berth/watchdog/watchdog.sh
-# Device numbers depend on the order in which drivers load. The dead-man therefore feeds this link and those in
+# Device numbers depend on the order in which drivers load. The dead-man therefore uses this link and those in
 # $link.d, and reports the text of $link.problem.
 link=/run/berth-watchdog/device
+# This file exists once a release with a feeder has had a lease in this boot.
+permit=/run/berth/watchdog-permit
+is_default=no
+# @until 0.7.0: the dead-man of release 0.5.0 feeds the device itself, and needs the time for its restart.
+[ ! -d /usr/lib/berth/current ] || [ -e /usr/lib/berth/current/deploy/feed-watchdog.sh ] || softdog_seconds=$seconds
 
 fail() { echo "$1" >&2 && exit 1; }
 value_of() { read -r value 2> /dev/null < "$1" && echo "$value" || echo unknown; }
 write_file() { mkdir -p "${1%/*}" && cat > "$1.new" && sync "$1.new" && mv "$1.new" "$1"; }
+
+# setting KEY: prints the value that the configuration files give a top-level key.
+setting() {
+  for file in /etc/berth/config.yaml /etc/berth/conf.d/*.yaml; do
+    [ ! -e "$file" ] || sed -n "s/^[\"']\{0,1\}$1[\"']\{0,1\} *: *[\"']\{0,1\}\([^\"'#[:space:]]*\).*/\1/p" "$file"
+  done | tail -n 1
+}
+
+configured_device() { echo "${BERTH_WATCHDOG:-$(setting watchdog)}"; }
 
 # Functions take a device by its name in /dev. IPMI's driver has no entry in $class and only the name `watchdog`,
 # which otherwise is an alias of watchdog0.
@@ -68,7 +84,7 @@ reset_ms() {
 
 expires_twice() { [ "$(reset_ms "$(attribute "$1" identity)")" -ge $((seconds * 2000)) ]; }
 
-is_punctual() { [ -n "$1" ] && [ "$(reset_ms "$(attribute "$1" identity)")" = $((seconds * 1000)) ]; }
+is_softdog() { [ "$(attribute "$1" identity)" = "$softdog_identity" ]; }
 
 # soft_noboot makes softdog ignore its expiry, and soft_reboot_cmd lets the host run for up to another minute. Sysfs
 # shows neither. The module logs both when it loads; once the log has lost those lines, its configuration must do.
@@ -78,27 +94,36 @@ softdog_has_bad_options() {
   echo "$options" | grep -qE 'soft[_-]noboot=[^0]|soft[_-]reboot[_-]cmd=[^<]'
 }
 
+# set_timeout DEVICE SECONDS
 set_timeout() {
-  [ "$(attribute "$1" timeout)" != $seconds ] || return 0
+  [ "$(attribute "$1" timeout)" != "$2" ] || return 0
   if [ "$1" = watchdog ]; then
-    echo $seconds > $ipmi/parameters/timeout || return 1
+    echo "$2" > $ipmi/parameters/timeout || return 1
   # wdctl opens the device, which would arm one with nowayout for good.
   elif [ "$(attribute "$1" nowayout)" = 0 ]; then
-    wdctl --settimeout $seconds "/dev/$1" > /dev/null 2>&1 || true
+    wdctl --settimeout "$2" "/dev/$1" > /dev/null 2>&1 || true
   fi
-  [ "$(attribute "$1" timeout)" = $seconds ]
+  [ "$(attribute "$1" timeout)" = "$2" ]
 }
 
 # Makes a device ready for the dead-man, or fails with the reason in $why.
 set_up() {
   why="another program feeds it, such as systemd with RuntimeWatchdogSec"
   ! is_foreign "$1" || return 1
-  if [ "$1" = watchdog ]; then
+  if [ $is_default = yes ]; then
+    why="only the option --watchdog selects IPMI"
+    [ "$1" != watchdog ] || return 1
+    why="its module has nowayout"
+    [ "$(attribute "$1" nowayout)" = 0 ] || return 1
+  elif [ "$1" = watchdog ]; then
     why="its module has action=none or a pretimeout"
     [ "$(attribute "$1" action)" != none ] && [ "$(attribute "$1" pretimeout)" = 0 ] || return 1
   fi
-  why="its timeout of $(attribute "$1" timeout) s cannot be set to $seconds s"
-  set_timeout "$1"
+  if is_softdog "$1"; then wanted=$softdog_seconds; else wanted=$seconds; fi
+  why="its timeout of $(attribute "$1" timeout) s cannot be set to $wanted s"
+  set_timeout "$1" "$wanted" && return 0
+  # A softdog that Berth has open keeps the timeout of another release until the next boot.
+  is_softdog "$1" && is_linked "$1" && [ "$(attribute "$1" timeout)" -le $seconds ]
 }
 
 # find_device IDENTITY: sets $found to a device that is ready, or fails with the reason in $why.
@@ -110,13 +135,13 @@ find_device() {
   return 1
 }
 
-load_softdog() { [ -e /sys/module/softdog ] || modprobe softdog soft_margin=$seconds soft_noboot=0 || true; }
+load_softdog() { [ -e /sys/module/softdog ] || modprobe softdog soft_margin=$softdog_seconds soft_noboot=0 nowayout=0 || true; }
 
 find_softdog() {
   load_softdog
   find_device "$softdog_identity" || return 1
   softdog_has_bad_options || return 0
-  # The options change only with a new load, which fails while the dead-man has the device open.
+  # The options change only with a new load, which fails while Berth has the device open.
   if disarm "$found" && rmmod softdog 2> /dev/null; then load_softdog; fi
   why=$bad_options
   ! softdog_has_bad_options && find_device "$softdog_identity"
@@ -135,14 +160,17 @@ choose_hardware() {
   done
 }
 
-# Sets $main, which determines the time of the reset, and $second. Softdog accompanies $hardware, because the real
+# Sets $main, without which the host is unguarded, and $second. Softdog accompanies $hardware, because the real
 # delay of hardware depends on the board. IPMI stays alone: feeding it waits for the controller, so softdog would reset
 # the host whenever the controller restarts.
 assign_roles() {
   main=$hardware second=
   if [ "$hardware" != watchdog ] && find_softdog; then
-    if [ -z "$hardware" ] || expires_twice "$hardware"; then main=$found second=$hardware; else second=$found; fi
-  fi
+    main=$found second=$hardware
+    if [ -n "$hardware" ] && [ "$(attribute "$hardware" nowayout)" != 0 ] && ! expires_twice "$hardware"; then
+      main=$hardware second=$found
+    fi
+  elif [ $is_default = yes ]; then main=''; fi
   # link_devices must be able to disarm the second device.
   if [ -n "$second" ] && [ "$(attribute "$second" nowayout)" != 0 ]; then second='' why="its module has nowayout"; fi
 }
@@ -166,14 +194,15 @@ link_devices() {
   [ -z "$second" ] || link_additional "$second"
 }
 
-# Links the devices that the dead-man has armed under an earlier configuration, and sets $pid to its process or to 0.
+# Links the devices that Berth has armed under an earlier configuration, and sets $pid to the dead-man's or to 0.
 link_devices_in_use() {
+  feeder=$(systemctl show -P MainPID berth-watchdog.service) || true
   pid=$(systemctl show -P MainPID berth-dead-man.service) || true
   pid=${pid:-0}
   for path in /dev/watchdog*; do
     device=${path##*/}
     if [ "$device" = watchdog ] && [ -e $class/watchdog0 ]; then device=watchdog0; fi
-    for descriptor in /proc/"$pid"/fd/*; do
+    for descriptor in /proc/"$pid"/fd/* /proc/"${feeder:-0}"/fd/*; do
       # shellcheck disable=SC3013 # dash and BusyBox have -ef.
       if [ "$descriptor" -ef "$path" ]; then link_additional "$device"; fi
     done
@@ -182,18 +211,32 @@ link_devices_in_use() {
 }
 
 print_choice() {
-  name=$(attribute "$main" identity)
-  if ! is_punctual "$main" && ! is_punctual "$second"; then
-    late=$(reset_ms "$name" | sed -E 's/...$/.&/; s/\.?0*$//')
-    echo "warning: the watchdog device ($name) can take $late s to reset this host, which only the profile wan allows."
-    echo "Softdog cannot be used, because $why. Correct that, and run $0 install."
-    return
-  fi
-  if expires_twice "$hardware"; then
-    echo "Berth uses softdog, because $identity can take twice its timeout to reset the host."
-  fi
-  echo "The watchdog device ($name) resets this host $seconds s after its dead-man has stopped."
-  [ -z "$second" ] || echo "The dead-man also feeds $(attribute "$second" identity), in case that device fails."
+  for device in $main $second; do
+    name=$(attribute "$device" identity)
+    if is_softdog "$device"; then late=$(attribute "$device" timeout); else
+      late=$(reset_ms "$name" | sed -E 's/...$/.&/; s/\.?0*$//')
+    fi
+    echo "The watchdog device $name resets this host within $late s of its last feed."
+  done
+  [ "$main" = watchdog ] || is_softdog "$main" || is_softdog "$second" ||
+    echo "warning: failovers from this host are slower, because softdog cannot be used: $why."
+}
+
+record_hardware() {
+  identity=${hardware:+$(attribute "$hardware" identity)}
+  printf 'version=1\nidentity=%s\nmodules=%s\n' "$identity" "$(modules_of "$hardware")" | write_file $record
+}
+
+# The default writes no configuration and no drop-in, so release 0.5.0 finds the host as it would have left it.
+choose_default() {
+  is_default=yes problem=''
+  mkdir -p $link.d
+  choose_hardware
+  assign_roles
+  [ -n "$main" ] || hardware='' problem="softdog cannot be used, because $why"
+  record_hardware
+  link_devices
+  report_problem $link 2> /dev/null
 }
 
 install_devices() {
@@ -202,9 +245,8 @@ install_devices() {
   choose_hardware
   assign_roles
   [ -n "$main" ] ||
-    fail "no hardware is suitable, and softdog cannot be used, because $why. Check \`modprobe softdog\`; if the dead-man feeds softdog, drain this host and stop berth-dead-man first"
-  identity=${hardware:+$(attribute "$hardware" identity)}
-  printf 'version=1\nidentity=%s\nmodules=%s\n' "$identity" "$(modules_of "$hardware")" | write_file $record
+    fail "no hardware is suitable, and softdog cannot be used, because $why. Check \`modprobe softdog\`; if Berth feeds softdog, drain this host first"
+  record_hardware
   write_file $copy < "$0"
   printf '[Service]\nExecStartPre=-+/bin/sh %s prepare\n' $copy |
     write_file /etc/systemd/system/berth-dead-man.service.d/watchdog.conf
@@ -234,7 +276,7 @@ wait_for_hardware() {
 
 # Sets $problem if the device is a softdog that would not reset the host in time.
 check_softdog() {
-  if [ "$(attribute "$1" identity)" = "$softdog_identity" ] && softdog_has_bad_options; then
+  if is_softdog "$1" && softdog_has_bad_options; then
     problem="softdog does not reset the host in time, because $bad_options"
   fi
 }
@@ -247,8 +289,9 @@ report_problem() {
 prepare_recorded() {
   mkdir -p $link.d
   hardware='' problem=''
-  identity=$(sed -n 's/^identity=//p' $record) || true
-  if ! grep -qsx version=1 $record; then
+  identity=$(sed -n 's/^identity=//p' $record 2> /dev/null) || true
+  # An upgraded host has no record, and gets softdog alone.
+  if ! grep -qsx version=1 $record && { [ -e $record ] || [ $is_default = no ]; }; then
     problem="the record of the chosen watchdog device, $record, cannot be read"
   elif [ -n "$identity" ]; then
     if find_device "$identity" || wait_for_hardware; then hardware=$found; else
@@ -260,12 +303,13 @@ prepare_recorded() {
   for device in $(devices); do
     if is_linked "$device"; then check_softdog "$device"; fi
   done
+  [ -n "$main" ] || problem="${problem:+$problem; }softdog cannot be used, because $why"
   report_problem $link
-  [ -n "$main" ] || fail "softdog cannot be used, because $why"
 }
 
 # A host that release 0.4.0 has set up keeps its device and timeout until `install` runs again.
 prepare_first_device() {
+  softdog_seconds=$seconds
   [ -e $class/watchdog0 ] || modprobe softdog soft_margin=$seconds || fail "the host has no watchdog device, and softdog cannot be loaded"
   problem=
   check_softdog watchdog0
@@ -273,20 +317,49 @@ prepare_first_device() {
   [ "$(attribute watchdog0 timeout)" = $seconds ] || set_up watchdog0 || fail "/dev/watchdog0 cannot be used, because $why"
 }
 
+# A restart of the dead-man leaves the devices as they are while the feeder has them armed.
+is_guarding() {
+  [ -e $permit ] && linked=$(readlink $link) && [ "$(attribute "${linked##*/}" state)" = active ]
+}
+
+# @until 0.7.0: the dead-man of release 0.5.0 leaves its devices armed, and a slow or failed upgrade would reset the host.
+disarm_after_upgrade() {
+  [ ! -e $permit ] || return 0
+  for path in "$1" "$1".d/*; do
+    device=$(readlink -f "$path") || continue
+    if [ "$device" = /dev/watchdog ] && [ -e $class/watchdog0 ]; then device=watchdog0; fi
+    case ${device##*/} in watchdog | watchdog[0-9]*) disarm "${device##*/}" || true ;; esac
+  done
+}
+
+runs_guests() { ! grep -qsE '"hypervisor": *false' /var/lib/berth/fleet.json; }
+
 # A container's device would reset the container's host.
-refuse_container() { ! systemd-detect-virt --quiet --container || fail "this host is a container"; }
+is_container() { systemd-detect-virt --quiet --container; }
 
 case ${1:-} in
-  prepare)
-    refuse_container
-    if cat /etc/berth/config.yaml /etc/berth/conf.d/*.yaml 2> /dev/null | grep -q "^watchdog:.*$link"; then
-      prepare_recorded
-    else prepare_first_device; fi
+  choose)
+    if is_container; then echo "A container can have no watchdog device of the kernel."; exit 0; fi
+    [ -n "$(configured_device)" ] || choose_default
+    ;;
+  start)
+    if is_container || is_guarding; then exit 0; fi
+    case $(configured_device) in
+      '') if runs_guests; then is_default=yes && prepare_recorded; fi ;;
+      /*) disarm_after_upgrade "$(configured_device)" ;;
+    esac
     ;;
   install)
-    refuse_container
+    ! is_container || fail "this host is a container"
     install_devices
     ;;
-  -h | --help) sed -n '2,4s/^# //p' "$0" ;;
-  *) fail "Usage: watchdog.sh install|prepare" ;;
+  prepare)
+    if is_container || is_guarding; then exit 0; fi
+    case $(configured_device) in
+      "$link") prepare_recorded ;;
+      /*) prepare_first_device ;;
+    esac
+    ;;
+  -h | --help) sed -n '2,6s/^# //p' "$0" ;;
+  *) fail "Usage: watchdog.sh choose|start|install|prepare" ;;
 esac

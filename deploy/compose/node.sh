@@ -2,7 +2,7 @@
 # A container's replacement for systemd: starts libvirtd, the dead-man and the agent, and restarts them when they exit.
 # At its first start, the node creates the fleet or joins it with a token from the shared directory.
 #   BERTH_FOUNDS="h2 h3"   create the fleet, and write a join token for each of these nodes (unset: join)
-#   BERTH_PROFILE=lan      the new fleet's timing profile
+#   BERTH_PROFILE=NAME     the new fleet's timing profile
 #   BERTH_WITNESS=yes      only vote, and run no libvirtd
 set -eu
 name=$(hostname)
@@ -44,6 +44,13 @@ configure() {
   printf 'classes: [%s]\n' "$classes" > /etc/berth/conf.d/node.yaml
 }
 
+# A real device would reset the machine. The container ends with this script, and its guests with it.
+simulate_watchdog() {
+  mkfifo -m 600 /run/simulated-watchdog
+  "${0%/*}/simulated-watchdog.sh" /run/simulated-watchdog kill -KILL $$ &
+  echo 'watchdog: /run/simulated-watchdog' >> /etc/berth/conf.d/node.yaml
+}
+
 address() { ip -4 -o addr show scope global | awk '{ sub("/.*", "", $4); print $4; exit }'; }
 
 create_or_join_fleet() {
@@ -51,7 +58,7 @@ create_or_join_fleet() {
   listen="/ip4/$(address)/tcp/7946"
   if [ -n "${BERTH_FOUNDS:-}" ]; then
     rm -f "$tokens"/*.token
-    berth fleet init --profile "${BERTH_PROFILE:-lan}" --listen "$listen"
+    berth fleet init --profile "${BERTH_PROFILE:-lan-guarded}" --listen "$listen"
     for other in $BERTH_FOUNDS; do
       berth token create > "$tokens/.$other"
       mv "$tokens/.$other" "$tokens/$other.token"
@@ -90,6 +97,7 @@ stop() {
 }
 
 configure
+[ -n "${BERTH_WITNESS:-}" ] || simulate_watchdog
 create_or_join_fleet
 if [ -z "${BERTH_WITNESS:-}" ]; then
   prepare_libvirt

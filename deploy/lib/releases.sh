@@ -65,6 +65,8 @@ restart_services() {
     for unit in berth-dead-man.service berth-agent.service; do
       if systemctl -q is-active "$unit"; then running="$running $unit"; fi
     done
+    # @until 0.7.0: an agent may have written these after the feeder ended, during a return to release 0.5.0.
+    [ -e "$releases/$before/deploy/feed-watchdog.sh" ] || rm -f /run/berth/watchdog-permit /run/berth/watchdog-extension
     restart_running || revert_failed_release
     stop_stray_dead_man
   fi

@@ -88,6 +88,14 @@ hand_guests_to_libvirt() {
   elif [ -n "$notes" ]; then print_line "$notes"; fi
 }
 
+# The feeder disarms the watchdog device and ends once its script is gone.
+wait_for_feeder() {
+  for _ in $(seq 100); do
+    systemctl -q is-active berth-watchdog.service || return 0
+    sleep 0.1
+  done
+}
+
 uninstall_all() {
   link_node
   refuse_if_owning_guests "${1:-}"
@@ -106,9 +114,10 @@ uninstall_all() {
     systemctl -q disable --now berth-dead-man.service 2> /dev/null || true
     stop_stray_dead_man
   fi
+  rm -rf "$root$releases"/*-???????? "$root$current" "$root$releases/previous" "$root$kept_release"
+  if is_live_host; then wait_for_feeder; fi
   for unit in $units; do remove_unit "$unit"; done
   if is_live_host; then systemctl daemon-reload; fi
-  rm -rf "$root$releases"/*-???????? "$root$current" "$root$releases/previous" "$root$kept_release"
   for driver in $drivers; do
     for path in "/etc/libvirt/hooks/$driver.d/50-berth" "/etc/libvirt/hooks/$driver"; do
       if is_ours "$path"; then remove "$path"; fi

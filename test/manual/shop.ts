@@ -1,6 +1,5 @@
 /** The tutorial's machines, and the fleet that the examples of the manual's other pages use. */
 import { spawnSync } from "node:child_process";
-import { shellWord } from "@berth/model";
 import { vi } from "vitest";
 import { createImage } from "../storage/pools/manual.ts";
 import type { Said } from "../support/systemd-host.ts";
@@ -16,22 +15,9 @@ export async function openShop(machines: MachineRoom): Promise<void> {
     .must("systemctl mask --now libvirtd.service libvirtd.socket libvirtd-ro.socket libvirtd-admin.socket");
 }
 
-/** Like a kernel's device, it is armed by the first write and disarmed by the letter V. */
-const watchdog = `exec 3<> /run/simulated-watchdog
-  while read -rN 1 -u 3 byte; do
-    while [ "$byte" != V ]; do read -t 5 -rN 1 -u 3 byte || exec systemctl poweroff -ff; done
-  done`;
-
-/** The real script refuses a container, whose device would reset the test machine. */
-const simulateWatchdog = `set -e; mkfifo /run/simulated-watchdog
-  echo ${shellWord(watchdog)} > /run/watchdog.sh; systemd-run bash /run/watchdog.sh
-  printf '%s\\n' '#!/bin/sh' 'echo "watchdog: /run/simulated-watchdog" > /etc/berth/conf.d/watchdog.yaml' \\
-    'echo The watchdog device is simulated.' > /usr/lib/berth/current/deploy/watchdog.sh`;
-
-/** Also shortens the shutdown of guests, because the tests' image halts and so ignores the request. */
-export function simulateWatchdogs(machines: MachineRoom): void {
-  for (const host of hosts)
-    machines.host(host).must(`${simulateWatchdog}; echo 'shutdown_timeout: 1' > /etc/berth/conf.d/test.yaml`);
+/** The tests' image halts, and so ignores a request to shut down. */
+export function shortenShutdowns(machines: MachineRoom): void {
+  for (const host of hosts) machines.host(host).must("echo 'shutdown_timeout: 1' > /etc/berth/conf.d/test.yaml");
 }
 
 const onlyOomFinding =
@@ -48,7 +34,7 @@ export function tutorialStage(machines: MachineRoom): Stage {
   return {
     run: (host, command) => excused(machines.run(host, command)),
     meanwhile: {
-      "the hosts get simulated watchdog devices": () => simulateWatchdogs(machines),
+      "the hosts get a short shutdown timeout": () => shortenShutdowns(machines),
       "the hosts mount the shares": () => {
         for (const host of hosts) machines.mountAsNas(host);
         onHosts("mkdir -p /share/backup /srv/backup; mount --bind /share/backup /srv/backup");
@@ -62,7 +48,7 @@ export function tutorialStage(machines: MachineRoom): Stage {
   };
 }
 
-/** Forms a fleet without watchdog devices, and writes site.cf for the guests of h1 without pushing it. */
+/** Forms a fleet, and writes site.cf for the guests of h1 without pushing it. */
 export async function formShop(machines: MachineRoom): Promise<void> {
   const on = (host: string, script: string) => machines.host(host).must(`set -e; cd; export USER=root; ${script}`);
   const install = "dpkg -i berth_*.deb";

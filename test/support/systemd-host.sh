@@ -1,6 +1,7 @@
 #!/bin/bash
 # Boots a root file system, such as this machine's, as a private host with systemd as pid 1. systemd-host.ts runs it in
 # a new mount namespace. All writes are kept in memory. Berth is removed, and only libvirt's unit is enabled.
+# The host has a simulated watchdog device, which powers it off.
 #   systemd-host.sh NAME FOLDER SHARE ROOT
 # FOLDER is the host's disk, a tmpfs that is empty at the first boot. SHARE is a directory that the host sees as /share.
 set -e
@@ -31,6 +32,7 @@ ln -s pts/ptmx "$root/dev/ptmx"
 ln -s /proc/self/fd "$root/dev/fd"
 mknod "$root/dev/net/tun" c 10 200 || true
 mount --bind "$share" "$root/share"
+install -D "$4" "$root/usr/local/lib/simulated-watchdog.sh"
 mkdir -p "$root/before"
 cd "$root"
 pivot_root . before
@@ -46,6 +48,13 @@ if [ ! -e /.installed ]; then
   rm -rf /etc/systemd/system/*.wants/* /etc/systemd/system/berth-* /var/lib/libvirt/qemu/* /var/lib/libvirt/swtpm /var/log/journal
   mkdir -p /etc/systemd/system/multi-user.target.wants
   ln -s /lib/systemd/system/libvirtd.service /etc/systemd/system/multi-user.target.wants/
+  # The pipe takes the place of the link to softdog, so Berth uses it by default. Release 0.5.0 ignores it.
+  printf "%s\n" "[Unit]" "DefaultDependencies=no" "Before=sysinit.target" "IgnoreOnIsolate=yes" "[Service]" "Nice=-20" \
+    "RuntimeDirectory=berth-watchdog" "ExecStartPre=mkfifo -m 600 /run/berth-watchdog/device" \
+    "ExecStart=/usr/local/lib/simulated-watchdog.sh /run/berth-watchdog/device systemctl poweroff -ff --no-sync" \
+    > /etc/systemd/system/simulated-watchdog.service
+  mkdir -p /etc/systemd/system/sysinit.target.wants
+  ln -s ../simulated-watchdog.service /etc/systemd/system/sysinit.target.wants/
   # In a container, root may not raise resource limits. All other settings are the defaults.
   echo "max_core = 0" > /etc/libvirt/qemu.conf
 fi
@@ -59,4 +68,5 @@ ip link set lo up
 mount --make-shared /
 exec env -i container=berth-test PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd --log-target=null --show-status=no
 '
-exec unshare --pid --uts --ipc --net --cgroup --mount --fork --kill-child bash -ec "$inside" sh "$folder/root" "$name" "$share"
+exec unshare --pid --uts --ipc --net --cgroup --mount --fork --kill-child bash -ec "$inside" sh "$folder/root" "$name" "$share" \
+  "$(dirname "$0")/../../deploy/compose/simulated-watchdog.sh"

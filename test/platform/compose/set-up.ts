@@ -29,7 +29,7 @@ export function useEngine(): void {
       // The base image has all required packages, so that the layers above it need the network only for npm.
       BERTH_BASE_PACKAGES:
         "libvirt-daemon-system,libvirt-clients,qemu-system-x86,dnsmasq-base,iproute2,iptables,nftables,procps,tini",
-      BERTH_PROFILE: "lan",
+      BERTH_PROFILE: "lan-guarded",
     };
     const hasBase = (await run("docker", "images", "-q", base)) !== "";
     if (!hasBase) {

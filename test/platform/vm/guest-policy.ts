@@ -3,10 +3,14 @@ import { uuidOf } from "../../support/fleet/fleet-policy.ts";
 /** Path of the ROM (`tickingRom`) on every machine. */
 export const romPath = "/var/lib/libvirt/images/ticking.rom";
 
-/** Each guest's only device is a serial port, which the machine forwards to the test (`Machine.ticks`). */
+/**
+ * Each guest's only device is a serial port, which the machine forwards to the test (`Machine.ticks`). Without
+ * `on_isolated=pause`, a single host would pin its guests and take them off the dead-man's list.
+ */
 export function guestPolicy(guests: readonly string[]): string {
   const promises = guests.map(
     (name) => `  "${name}"
+    meta => { "on_isolated=pause" },
     environment_resources => ${name}, environment_type => "kvm", environment_host => "any", environment_state => "running";
 `,
   );

@@ -1,12 +1,14 @@
 #!/bin/sh
-# Builds the machine image for the tests in this directory: Debian 12 with its own kernel, systemd, AppArmor, libvirt
+# Builds the machine image for the tests in this directory: Debian with its own kernel, systemd, AppArmor, libvirt
 # and QEMU, but without Berth. Needs root, mmdebstrap, e2fsprogs and Debian's mirror, and takes a few minutes.
 #
-#   test/platform/vm/image.sh DIR        writes DIR/vmlinuz, DIR/initrd.img and, last, DIR/root.img
-#   test/platform/vm/image.sh DIR xen    builds a Xen host, and also writes the hypervisor to DIR/xen
+#   test/platform/vm/image.sh DIR               writes DIR/vmlinuz, DIR/initrd.img and, last, DIR/root.img
+#   test/platform/vm/image.sh DIR xen           builds a Xen host, and also writes the hypervisor to DIR/xen
+#   test/platform/vm/image.sh DIR kvm trixie    builds Debian 13 instead of 12
 set -eu
 directory=${1:?name a folder}
 hypervisor=${2:-kvm}
+release=${3:-bookworm}
 mkdir -p "$directory"
 tree=$directory/tree
 rm -rf "$tree"
@@ -37,7 +39,7 @@ chroot "$1" systemctl -q enable systemd-networkd'
 # Copy this machine's CA certificates, because a machine behind a proxy often has its own CA.
 mmdebstrap --quiet --variant=minbase --include="$packages" --essential-hook="$essential_hook" \
   --customize-hook='upload /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt' \
-  --customize-hook="$customize_hook" bookworm "$tree"
+  --customize-hook="$customize_hook" "$release" "$tree"
 cp "$(ls "$tree"/boot/vmlinuz-* | tail -n 1)" "$directory/vmlinuz"
 cp "$(ls "$tree"/boot/initrd.img-* | tail -n 1)" "$directory/initrd.img"
 if [ "$hypervisor" = xen ]; then

@@ -5,8 +5,14 @@ import { join } from "node:path";
 import { buildDebianPackage } from "../../support/debian-package.ts";
 import { tickingRom } from "../../support/fleet/ticking-guest.ts";
 import { guestPolicy, guestXml } from "./guest-policy.ts";
-import { debianImage } from "./image.ts";
+import { type DebianRelease, debianImage } from "./image.ts";
 import { Machine, type MachineInit } from "./machine.ts";
+
+export interface LabInit {
+  readonly guests: readonly string[];
+  /** Adds files to the directory that already has `berth.deb`, and that each machine gets as /var/tmp. */
+  readonly addFiles?: (directory: string) => void;
+}
 
 export class Lab {
   readonly directory = mkdtempSync(join(tmpdir(), "berth-vm-"));
@@ -15,15 +21,15 @@ export class Lab {
   // Depends on the pid, so that concurrent runs do not receive each other's frames.
   readonly #multicastPort = 20_000 + (process.pid % 20_000);
 
-  constructor(init: { readonly guests: readonly string[] }) {
+  constructor(init: LabInit) {
     this.guests = init.guests;
-    this.#packPayload();
+    this.#packPayload(init);
   }
 
   /** Boots a machine with its own disk. Berth's package is in /var/tmp, but is not installed. */
-  async machine(name: string, more: Partial<MachineInit> = {}): Promise<Machine> {
+  async machine(name: string, more: Partial<MachineInit> = {}, release?: DebianRelease): Promise<Machine> {
     const directory = join(this.directory, name);
-    const image = debianImage("kvm");
+    const image = debianImage("kvm", release);
     mkdirSync(directory);
     execFileSync("cp", ["--sparse=always", "--reflink=auto", join(image, "root.img"), join(directory, "disk.img")]);
     const number = this.#machines.length + 1;
@@ -55,13 +61,14 @@ export class Lab {
     rmSync(this.directory, { recursive: true, force: true });
   }
 
-  #packPayload(): void {
+  #packPayload({ addFiles }: LabInit): void {
     const tree = join(this.directory, "load");
     mkdirSync(tree);
     renameSync(buildDebianPackage(tree), join(tree, "berth.deb"));
     writeFileSync(join(tree, "ticking.rom"), tickingRom("qemu"));
     writeFileSync(join(tree, "promises.cf"), guestPolicy(this.guests));
     writeFileSync(join(tree, "stray.xml"), guestXml("stray", "/dev/null"));
+    addFiles?.(tree);
     execFileSync("tar", ["-C", tree, "-cf", join(this.directory, "load.tar"), "."]);
     rmSync(tree, { recursive: true });
   }

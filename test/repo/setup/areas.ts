@@ -41,7 +41,13 @@ export const areas: Readonly<Record<string, Area>> = {
     ],
   },
   fencing: {
-    sources: [...inPackages("dead-man"), ...inAgent("storage/fencing"), "deploy/watchdog.sh", "deploy/systemd/"],
+    sources: [
+      ...inPackages("dead-man"),
+      ...inAgent("storage/fencing"),
+      "deploy/watchdog.sh",
+      "deploy/feed-watchdog.sh",
+      "deploy/systemd/",
+    ],
     suites: ["watchdog", "vm"],
     gate: ["packages/dead-man/test/dead-man.system.test.ts", ...failures("disk-fence")],
   },

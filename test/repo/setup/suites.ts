@@ -243,7 +243,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   vm: {
     description: "a whole Debian machine in QEMU, with a watchdog device",
     files: ["test/platform/vm/*.test.ts"],
-    needs: ["libvirt", "vm-image"],
+    needs: ["libvirt", "vm-image", "latest-package"],
   },
   vmware: {
     description: "a Debian guest from an OVA, through virt-v2v and an import into a pool, until it fails over",

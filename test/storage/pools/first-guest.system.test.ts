@@ -2,7 +2,7 @@
 
 import { shellWord } from "@berth/model";
 import { afterAll, expect, it, vi } from "vitest";
-import { simulateWatchdogs } from "../../manual/shop.ts";
+import { shortenShutdowns } from "../../manual/shop.ts";
 import { installBackupTool } from "../../support/backup-tool.ts";
 import { MachineRoom } from "../../support/transcript/machine-room.ts";
 import { Replay } from "../../support/transcript/replay.ts";
@@ -39,7 +39,7 @@ it("the documented steps give two guests that can fail over", async () => {
   const small = guests.map((step) => ({ ...step, command: `${step.command} ${smallGuest}` }));
   const installations = fleet.filter(({ command }) => command.startsWith("dpkg "));
   await new Replay("docs/tutorial.md", machines).play(installations);
-  simulateWatchdogs(machines);
+  shortenShutdowns(machines);
   await new Replay("docs/tutorial.md", machines).play(fleet.slice(installations.length));
   await new Replay("docs/pools.md", machines).play([...add, ...small]);
   const protectedGuest = { state: "running", failover: { ready: [expect.any(String)] } };

@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { describeGuard } from "@berth/dead-man/watchdog/describe-guard";
 import { uriOf } from "@berth/runtime/config/berth-config";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warning } from "./host-check.ts";
@@ -50,15 +51,13 @@ async function virtualization({ config, root }: CheckedHost): Promise<readonly C
   );
 }
 
-async function watchdog({ agent, root }: CheckedHost): Promise<readonly CheckResult[]> {
-  const how = 'set one up as described in docs/installation.md, "Watchdog device"';
-  if (agent.watchdog === "")
-    return warning(
-      "none is configured: split brain is possible if the agent and the dead-man stop at the same time",
-      how,
-    );
-  if (existsSync(join(root, agent.watchdog))) return ok(agent.watchdog);
-  return failure(`the configured device ${agent.watchdog} does not exist`, how);
+async function watchdog({ agent, root, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
+  const how = 'set up a device as described in docs/installation.md, "Watchdog device"';
+  const { state, text } = describeGuard(agent.watchdog, { root });
+  if (state === "guarded") return ok(text);
+  if (state === "waived") return warning(text, "remove `watchdog: none` from the configuration");
+  if (agent.watchdog !== "") return failure(text, how);
+  return isMember ? warning(text, how) : ok("not set up yet: `berth fleet init` and `join` do that");
 }
 
 export const machineChecks: readonly HostCheck[] = [

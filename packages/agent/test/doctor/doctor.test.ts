@@ -50,6 +50,7 @@ test("every check passes on a fully configured host", async () => {
       [clocksource]: "tsc\n",
       "/run/chrony/chronyd.pid": "7",
       "/dev/watchdog": "",
+      "/sys/class/watchdog/watchdog0/timeout": "5\n",
       "/etc/libvirt/hooks/qemu.d/50-berth": "#!/bin/sh\n# berth\n",
       "/run/systemd/system/x": "",
       "/etc/systemd/system/multi-user.target.wants/berth-agent.service": "",
@@ -84,6 +85,21 @@ test("problems that break a fleet member's guarantees are errors", async () => {
   expect(of("hook")).toEqual([expect.stringMatching(/^error: libvirt's hook is not installed/)]);
   expect(of("units")).toEqual([expect.stringMatching(/^error: berth-agent.service and berth-dead-man.service/)]);
   expect(of("agent")).toEqual([expect.stringMatching(/^error: /)]);
+});
+
+test.each([
+  ["", "/run/berth-watchdog/device.problem", /^warning: unguarded \(no softdog\).*confirm-dead/],
+  ["", "/etc/hostname", /^warning: unguarded \(it has no watchdog device\)/],
+  ["none", "/etc/hostname", /^warning: not guarded, because of `watchdog: none`.*run twice/],
+  ["/dev/watchdog1", "/dev/watchdog1", /^ok: guarded by Software Watchdog, with a timeout of 3 s/],
+])("a member with the watchdog setting '%s' and the file %s learns what guards it", async (watchdog, file, text) => {
+  const files = {
+    [file]: "no softdog\n",
+    "/sys/class/watchdog/watchdog1/identity": "Software Watchdog\n",
+    "/sys/class/watchdog/watchdog1/timeout": "3\n",
+  };
+  const of = await findings(files, { isMember: true, watchdog });
+  expect(of("watchdog")).toEqual([expect.stringMatching(text)]);
 });
 
 test("a port that another program uses is an error", async () => {

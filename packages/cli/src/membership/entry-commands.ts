@@ -12,7 +12,7 @@ import { recordDone } from "./preconditions.ts";
 import { profileNames } from "./profile-command.ts";
 import { readToken, tokenSources } from "./token-input.ts";
 import { type CreatedToken, noteTokens, tokenDetails } from "./token-text.ts";
-import { setUpWatchdog, warnOfShortProfile } from "./watchdog-set-up.ts";
+import { noteGuard, setUpWatchdog } from "./watchdog-set-up.ts";
 
 interface EntryOptions extends FleetOptions, OutcomeOptions {
   readonly host?: string;
@@ -69,9 +69,10 @@ function addEntryOptions(command: Command): Command {
   return addAddressOptions(addOutcomeOption(command))
     .option("--witness", "join without a hypervisor: this agent only votes")
     .addOption(
-      new Option("--watchdog", "set up the watchdog device or softdog, which resets this host if it hangs")
-        .conflicts(["witness", "observer"])
-        .implies({ profile: "lan-watchdog" }),
+      new Option("--watchdog", "fail if no watchdog device can be set up, and also consider IPMI's").conflicts([
+        "witness",
+        "observer",
+      ]),
     );
 }
 
@@ -114,7 +115,7 @@ async function initFleet(options: InitOptions, session: Session): Promise<void> 
   const { profiles } = await import("@berth/claims");
   const profile = Object.values(profiles).find(({ name }) => name === options.profile);
   const { fleet, host = shortHostname(), witness, networkKey } = options;
-  if (options.watchdog) setUpWatchdog(stateDir, session);
+  if (!witness) setUpWatchdog(stateDir, options.watchdog === true, session);
   const home = await createFleet(stateDir, {
     ...(await addressesOf(options)),
     fleet,
@@ -138,7 +139,7 @@ async function initFleet(options: InitOptions, session: Session): Promise<void> 
   const agent = startAgentUnit(stateDir, session);
   const { profileSummary } = await import("./profile-summary.ts");
   session.note(profileSummary(home.founding.profile));
-  if (options.watchdog) warnOfShortProfile(home.founding.profile, session);
+  if (!witness) await noteGuard(stateDir, options, session);
   session.note(nextSteps);
   const details = { host: home.self, state_dir: stateDir, agent, tokens: made.map(tokenDetails) };
   const outcome = { act: "fleet init", target: `fleet/${home.fleet}`, outcome: "done", details } as const;
@@ -151,15 +152,16 @@ export async function enterFleet(typed: string | undefined, options: JoinOptions
   const stateDir = await stateDirOf(options, session);
   const agent = await import("@berth/fleet/membership/join-fleet");
   const wanted = options.observer === true ? "observer" : options.member === true ? "member" : undefined;
-  if (options.watchdog) setUpWatchdog(stateDir, session);
+  const hypervisor = options.witness !== true && wanted !== "observer";
+  if (hypervisor) setUpWatchdog(stateDir, options.watchdog === true, session);
   let lastReason = "";
-  const { self, fleet, members, founding } = await agent.joinFleet(stateDir, {
+  const { self, fleet, members } = await agent.joinFleet(stateDir, {
     ...(await addressesOf(options)),
     token,
     role: wanted,
     release: version,
     host: options.host,
-    hypervisor: options.witness !== true && wanted !== "observer",
+    hypervisor,
     waitMs: parsePeriod("--wait", options.wait) * 1_000,
     nowMs: session.terminal.nowMs,
     onWaiting: (reason) => {
@@ -172,7 +174,7 @@ export async function enterFleet(typed: string | undefined, options: JoinOptions
   const others = members.members.map(({ hostId }) => hostId).filter((host) => host !== self);
   const what = options.witness === true ? "witness" : role;
   session.note(`${self} joined fleet ${fleet} as ${what}, with ${others.join(", ")}. Files: ${stateDir}.`);
-  if (options.watchdog) warnOfShortProfile(founding.profile, session);
+  if (hypervisor && role !== "observer") await noteGuard(stateDir, options, session);
   return { self, fleet, role, stateDir };
 }
 

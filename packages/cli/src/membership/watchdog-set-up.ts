@@ -1,33 +1,47 @@
 import { spawnSync } from "node:child_process";
-import type { Profile } from "@berth/claims";
 import { CliError } from "../core/cli-error.ts";
+import { readDaemonConfig } from "../core/host-config.ts";
 import type { Session } from "../core/session.ts";
 import { hasAgentUnit } from "./agent-unit.ts";
+import type { FleetOptions } from "./fleet-options.ts";
 
-/** The timeout that `deploy/watchdog.sh` sets. */
-const watchdogMs = 5_000;
+const script = "/usr/lib/berth/current/deploy/watchdog.sh";
 
-/** Runs before the host enters its fleet, so that a failure leaves nothing to undo. @throws CliError */
-export function setUpWatchdog(stateDir: string, session: Session): void {
-  if (!hasAgentUnit(stateDir, session))
+/**
+ * Runs before the host enters its fleet, so that a failure leaves nothing to undo. Only a host with Berth's units gets
+ * a device, and only `--watchdog` makes the lack of one an error.
+ * @throws CliError
+ */
+export function setUpWatchdog(stateDir: string, isRequired: boolean, session: Session): void {
+  if (!hasAgentUnit(stateDir, session)) {
+    if (!isRequired) return;
     throw new CliError("USAGE", "--watchdog needs Berth's systemd units and their state directory", {
       remedy: "Set `watchdog` in the configuration instead.",
     });
-  const { status, stdout, stderr, error } = spawnSync("/usr/lib/berth/current/deploy/watchdog.sh", ["install"], {
+  }
+  const { status, stdout, stderr, error } = spawnSync(script, [isRequired ? "install" : "choose"], {
     encoding: "utf8",
+    env: session.terminal.environment,
   });
-  if (status !== 0)
-    throw new CliError("REFUSED", `no watchdog device was set up: ${error?.message ?? stderr.trim()}`, {
+  if (status === 0) {
+    if (stdout !== "") session.note(stdout.trim());
+    return;
+  }
+  const problem = `no watchdog device was set up: ${error?.message ?? stderr.trim()}`;
+  if (isRequired)
+    throw new CliError("REFUSED", problem, {
       remedy:
-        "The host is not in a fleet yet. Fix that, or repeat the command without --watchdog and set up a device later: docs/installation.md#watchdog-device",
+        "The host is not in a fleet yet. Fix that, or repeat the command without --watchdog: docs/installation.md#watchdog-device",
     });
-  session.note(stdout.trim());
+  session.note(`warning: ${problem}`, "yellow");
 }
 
-export function warnOfShortProfile(profile: Profile, session: Session): void {
-  if (profile.watchdogMs >= watchdogMs) return;
-  session.note(
-    `warning: the profile ${profile.name} allows no time for a reset. Once every host has a device, run \`berth fleet profile lan-watchdog\`.`,
-    "yellow",
-  );
+/** Says what guards a host that has just entered its fleet. The agent reports an invalid configuration itself. */
+export async function noteGuard(stateDir: string, { config }: FleetOptions, session: Session): Promise<void> {
+  const settings = await readDaemonConfig(config === undefined ? {} : { config }, session).catch(() => undefined);
+  if (settings === undefined) return;
+  const { watchdog } = settings.agent;
+  const { describeGuard } = await import("@berth/dead-man/watchdog/describe-guard");
+  const { state, text } = describeGuard(watchdog, { hasUnit: hasAgentUnit(stateDir, session) });
+  session.note(`This host is ${text}.`, state === "guarded" ? undefined : "yellow");
 }

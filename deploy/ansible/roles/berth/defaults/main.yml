@@ -7,7 +7,8 @@ berth_policy: ""
 berth_config: {}
 # The host that creates the fleet and keeps the fleet key.
 berth_founder: "{{ ansible_play_hosts_all | first }}"
-berth_profile: lan
+# The timing profile of a new fleet. Empty: Berth's default.
+berth_profile: ""
 # Options of `berth fleet join` for this host, such as --witness.
 berth_join_options: ""
 # firewalld or ufw: open Berth's default ports in that firewall, which must be installed. Empty: no firewall is changed.

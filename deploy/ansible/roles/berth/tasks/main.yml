@@ -51,7 +51,7 @@
 
 - name: Create the fleet
   ansible.builtin.command:
-    cmd: berth fleet init --profile {{ berth_profile }}
+    cmd: berth fleet init {{ ('--profile ' ~ berth_profile) if berth_profile else '' }}
     creates: /var/lib/berth/fleet.json
   when: inventory_hostname == berth_founder
 
