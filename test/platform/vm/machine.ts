@@ -1,5 +1,5 @@
 /**
- * A complete machine with its own kernel, clock, systemd and libvirt. By default it runs without acceleration, so it works
+ * A complete machine with its own kernel, clock, systemd and libvirt. It runs in QEMU without acceleration, so it works
  * wherever QEMU does. Commands run through QEMU's guest agent, a power cut kills the QEMU process, and hardware events
  * come from QEMU's monitor.
  */
@@ -26,8 +26,6 @@ export interface MachineInit {
   readonly watchdog: boolean;
   /** Guests whose ticks are forwarded to the test (`ticks`). */
   readonly guests: readonly string[];
-  /** Runs the machine with KVM and in real time, for tests of the default timing. @default false */
-  readonly isAccelerated?: boolean;
   /** @default 1024 */
   readonly memoryMib?: number;
 }
@@ -169,7 +167,7 @@ export class Machine {
   }
 
   #hardware(): string[] {
-    const { name, number, folder, load, wire, watchdog, isAccelerated, memoryMib = 1024 } = this.#init;
+    const { name, number, folder, load, wire, watchdog, memoryMib = 1024 } = this.#init;
     const mac = `52:54:00:aa:00:${number.toString(16).padStart(2, "0")}`;
     // Even with cache=unsafe, killing QEMU loses only what the machine had not yet written, as in a real power cut.
     const disk = `file=${folder}/disk.img,format=raw,if=virtio,cache=unsafe`;
@@ -179,9 +177,9 @@ export class Machine {
         : `tap,ifname=${name},script=no,downscript=no`;
     return [
       ...["-name", name, "-uuid", `be570000-0000-4000-8000-0000000000${number.toString(16).padStart(2, "0")}`],
-      ...["-machine", "pc", "-smp", "1", "-m", String(memoryMib)],
+      ...["-machine", "pc", "-accel", "tcg,tb-size=256", "-smp", "1", "-m", String(memoryMib)],
       // Tie the machine's clock to executed instructions, so that a starved emulator causes no timeouts inside.
-      ...(isAccelerated ? ["-accel", "kvm"] : ["-accel", "tcg,tb-size=256", "-icount", "shift=0,sleep=on"]),
+      ...["-icount", "shift=0,sleep=on"],
       ...["-display", "none", "-nodefaults", "-no-user-config", "-serial", `file:${folder}/console.log`],
       ...["-drive", disk, "-drive", `file=${load},format=raw,if=virtio,readonly=on`],
       ...["-netdev", `${netdev},id=wire`],

@@ -2,20 +2,20 @@
 // @module-tag exclusive
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
-import { profiles, softdogMs } from "@berth/claims";
+import { softdogMs } from "@berth/claims";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { otherRelease } from "../../support/debian-package.ts";
 import { packageOf, releases } from "../../support/released-checkout.ts";
 import { Lab } from "./lab.ts";
 import type { Machine } from "./machine.ts";
 
-const patience = { timeout: 90_000, interval: 250 };
+const patience = { timeout: 600_000, interval: 1_000 };
 const daemons = ["berth-agent", "berth-dead-man"];
 const softdog = "Software Watchdog";
 const hardware = "i6300ESB timer";
 const setUp = "/usr/lib/berth/package/deploy/set-up.sh";
 /** A stopped agent leaves a lease of this length. */
-const graceSeconds = 20;
+const graceSeconds = 15;
 /** Longer than any device's timeout in these tests. */
 const timeoutSeconds = 6;
 
@@ -32,7 +32,7 @@ function addPackages(directory: string): void {
     });
 }
 
-describe.each(["bookworm", "trixie"] as const)("a host with Debian %s", { timeout: 600_000 }, (release) => {
+describe.each(["bookworm", "trixie"] as const)("a host with Debian %s", { timeout: 1_800_000 }, (release) => {
   let lab: Lab | undefined;
   let host: Machine;
   let eventCount = 0;
@@ -91,7 +91,7 @@ describe.each(["bookworm", "trixie"] as const)("a host with Debian %s", { timeou
 
   async function powerCycle(): Promise<void> {
     await host.run("systemctl --no-block poweroff").catch(() => {});
-    await expect.poll(() => events().length, { ...patience, timeout: 500_000 }).toBeGreaterThan(0);
+    await expect.poll(() => events().length, patience).toBeGreaterThan(0);
     expect(events()).toMatchObject([{ event: "SHUTDOWN", data: { reason: "guest-shutdown" } }]);
     await host.powerOff();
     await host.powerOn();
@@ -101,7 +101,7 @@ describe.each(["bookworm", "trixie"] as const)("a host with Debian %s", { timeou
 
   beforeAll(async () => {
     lab = new Lab({ guests: ["web1"], addFiles: addPackages });
-    host = await lab.machine("h1", { watchdog: true, isAccelerated: true, memoryMib: 2048 }, release);
+    host = await lab.machine("h1", { watchdog: true, memoryMib: 2048 }, release);
     await host.must("cp /var/tmp/ticking.rom /var/lib/libvirt/images/");
   }, 3_600_000);
 
@@ -117,54 +117,10 @@ describe.each(["bookworm", "trixie"] as const)("a host with Debian %s", { timeou
 
   afterEach(() => expect(events()).toEqual([]));
 
-  it("runs a guest under release 0.5.0, with no device", async () => {
-    await host.must(`${install("earlier")} && cp /var/tmp/promises.cf /etc/berth/policy/`);
-    await configure();
-    await host.must("berth fleet init");
-    await executing();
-    expect(await armed()).toBe("");
-  });
-
-  describe.each([
-    { name: "without a device", earlier: "", current: `${softdog} 3` },
-    { name: "with --watchdog", earlier: `${softdog} 5\n${hardware} 5`, current: `${softdog} 3\n${hardware} 5` },
-  ])("that release 0.5.0 has set up $name", ({ earlier, current }) => {
-    beforeAll(async () => {
-      if (earlier === "") return;
-      await host.must("/usr/lib/berth/current/deploy/watchdog.sh install && systemctl restart berth-dead-man");
-      await expect.poll(armed, patience).toBe(earlier);
-    }, 600_000);
-
-    it.each(["agent", "dead-man"])("survives an upgrade whose %s fails", async (daemon) => {
-      const upgrade = async () => expect((await host.run(install(`broken-${daemon}`))).out).toContain("rolled back");
-      await undisturbed(upgrade, earlier);
-    });
-
-    it("is guarded after an upgrade, and keeps its profile", async () => {
-      await undisturbed(() => host.must(install("berth")), current);
-      expect(await host.must("berth status")).toMatch(/profile lan$/m);
-    });
-
-    it("goes back and forward with the set-up", async () => {
-      await undisturbed(() => host.must(`${setUp} back`), earlier);
-      await undisturbed(() => host.must(`${setUp} back`), current);
-    });
-
-    it("goes back with the package of 0.5.0", () => undisturbed(() => host.must(install("earlier")), earlier));
-  });
-
-  it("is disarmed by a removal that leaves the guest running", async () => {
-    await host.must(install("berth"));
-    await expect.poll(armed, patience).toContain(`${softdog} 3`);
-    await undisturbed(() => host.must("dpkg -P berth"), "");
-    expect(await output("systemctl list-units --no-legend --all 'berth-*'")).toBe("");
-  });
-
   const both = `${softdog} 3\n${hardware} 5`;
 
   it("gets softdog and its hardware from a plain `fleet init`, and arms neither without a guest", async () => {
-    await host.must(`virsh destroy web1; virsh undefine web1; modprobe -r softdog
-      rm -r /run/berth-watchdog /etc/systemd/system/berth-dead-man.service.d; ${install("berth")}`);
+    await host.must(install("berth"));
     await configure();
     const guarded = `guarded by ${softdog} and ${hardware}, with a timeout of 3 s`;
     expect(await host.must("berth fleet init")).toContain(guarded);
@@ -227,18 +183,61 @@ describe.each(["bookworm", "trixie"] as const)("a host with Debian %s", { timeou
 
   it("is reset within softdog's timeout after its lease if both daemons hang", async () => {
     await steady();
-    await host.must(`systemctl service-watchdogs off; sync; systemctl kill -s STOP ${daemons.join(" ")}`);
+    // The machine's clock counts instructions, so only the machine itself can measure the time.
+    const printUptime = "while read -r now _ < /proc/uptime; do echo alive $now. > /dev/ttyS0; sleep 0.02; done";
+    await host.must(`systemctl service-watchdogs off; sync; systemd-run sh -c '${printUptime}'`);
+    await host.must(`systemctl kill -s STOP ${daemons.join(" ")}`);
     const end = await leaseEnd();
-    // This process takes its own time before the uptime is read, so the delay is overestimated.
-    const sentMs = performance.now();
-    const leaseEndMs = sentMs + (end - (await uptime())) * 1_000;
     await expect.poll(() => events().map(({ event }) => event), patience).toContain("RESET");
-    const lateMs = (events()[0]?.atMs ?? 0) - leaseEndMs;
+    const lateMs = (Number(host.console.match(/(?<=alive )\d+\.\d\d(?=\.)/g)?.at(-1)) - end) * 1_000;
     process.stdout.write(`${release}: reset ${Math.round(lateMs)} ms after the end of the lease\n`);
-    expect(lateMs).toBeLessThanOrEqual(softdogMs + profiles["lan-guarded"].pollMs);
+    expect(lateMs).toBeLessThanOrEqual(softdogMs);
     expect(lateMs).toBeGreaterThan(softdogMs - 1_000);
     await host.booted();
     await executing();
     eventCount = host.events.length;
+  });
+
+  it("is disarmed by a removal that leaves the guest running", async () => {
+    expect(await armed()).toBe(both);
+    await undisturbed(() => host.must("dpkg -P berth"), "");
+    expect(await output("systemctl list-units --no-legend --all 'berth-*'")).toBe("");
+  });
+
+  it("runs a guest under release 0.5.0, with no device", async () => {
+    await host.must("virsh destroy web1; virsh undefine web1; modprobe -r softdog; rm -r /run/berth-watchdog");
+    await host.must(`${install("earlier")} && cp /var/tmp/promises.cf /etc/berth/policy/`);
+    await configure();
+    await host.must("berth fleet init");
+    await executing();
+    expect(await armed()).toBe("");
+  });
+
+  describe.each([
+    { name: "without a device", earlier: "", current: `${softdog} 3` },
+    { name: "with --watchdog", earlier: `${softdog} 5\n${hardware} 5`, current: `${softdog} 3\n${hardware} 5` },
+  ])("that release 0.5.0 has set up $name", ({ earlier, current }) => {
+    beforeAll(async () => {
+      if (earlier === "") return;
+      await host.must("/usr/lib/berth/current/deploy/watchdog.sh install && systemctl restart berth-dead-man");
+      await expect.poll(armed, patience).toBe(earlier);
+    }, 1_800_000);
+
+    it.each(["agent", "dead-man"])("survives an upgrade whose %s fails", async (daemon) => {
+      const upgrade = async () => expect((await host.run(install(`broken-${daemon}`))).out).toContain("rolled back");
+      await undisturbed(upgrade, earlier);
+    });
+
+    it("is guarded after an upgrade, and keeps its profile", async () => {
+      await undisturbed(() => host.must(install("berth")), current);
+      expect(await host.must("berth status")).toMatch(/profile lan$/m);
+    });
+
+    it("goes back and forward with the set-up", async () => {
+      await undisturbed(() => host.must(`${setUp} back`), earlier);
+      await undisturbed(() => host.must(`${setUp} back`), current);
+    });
+
+    it("goes back with the package of 0.5.0", () => undisturbed(() => host.must(install("earlier")), earlier));
   });
 });

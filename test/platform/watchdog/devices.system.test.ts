@@ -1,10 +1,11 @@
 // @module-tag exclusive
-import { profiles } from "@berth/claims";
+import { softdogMs } from "@berth/claims";
 import { describe, expect, it } from "vitest";
 import { bootMachine } from "./machine.ts";
 
 const timeout = 600_000;
-const allowedSeconds = profiles["lan-watchdog"].watchdogMs / 1000;
+const softdogSeconds = softdogMs / 1000;
+const hardwareSeconds = 5;
 const softdog = "Software Watchdog";
 const esb = "i6300ESB timer";
 const loadIntel = "modprobe -a lpc_ich iTCO_wdt";
@@ -23,10 +24,11 @@ describe("the reset", { timeout }, () => {
     { name: "softdog", load: "true", atBoot: "true", fed: [softdog] },
     { name: "Intel's timer", load: loadIntel, atBoot: "sleep 3; modprobe lpc_ich", fed: [softdog, "iTCO_wdt"] },
     { name: "IPMI", load: loadIpmi, atBoot: "true", fed: ["/dev/watchdog"] },
-    { name: "i6300ESB", load: `${loadIntel} i6300esb`, atBoot: "sleep 3; modprobe i6300esb", fed: [esb, softdog] },
+    { name: "i6300ESB", load: `${loadIntel} i6300esb`, atBoot: "sleep 3; modprobe i6300esb", fed: [softdog, esb] },
   ])("comes within the stated time with $name, whose driver loads late", async ({ name, load, atBoot, fed }) => {
     const { run, secondsUntilReset } = await bootMachine();
-    expect(await run(`${load} && watchdog.sh install`)).toContain(`resets this host ${allowedSeconds} s after`);
+    const allowedSeconds = fed.includes(softdog) ? softdogSeconds : hardwareSeconds;
+    expect(await run(`${load} && watchdog.sh install`)).toContain(`resets this host within ${allowedSeconds} s`);
     expect(await run("identities")).toBe(fed.join("\n"));
     await run(forgetBoot);
     expect(await run(`(${atBoot}) & before_start && identities`)).toBe(fed.join("\n"));
@@ -39,21 +41,21 @@ describe("the reset", { timeout }, () => {
   it("takes up to twice the timeout with Intel's timer alone, and the set-up warns of that", async () => {
     const { run, secondsUntilReset } = await bootMachine();
     expect(await run("rm /lib/modules/*/softdog.ko* && watchdog.sh install", "1")).toContain("softdog cannot be used");
-    expect(await run(`${loadIntel} && watchdog.sh install`)).toMatch(/warning: .*iTCO_wdt.* can take 10 s/);
+    expect(await run(`${loadIntel} && watchdog.sh install`)).toMatch(/iTCO_wdt .* within 10 s.*\nwarning: /);
     const seconds = await secondsUntilReset();
     process.stdout.write(`Intel's timer alone: ${seconds} s\n`);
     expect(seconds).toBeLessThanOrEqual(10);
-    expect(seconds).toBeGreaterThan(allowedSeconds);
+    expect(seconds).toBeGreaterThan(hardwareSeconds);
   });
 
   it("takes slightly longer than the timeout with the i6300ESB alone, and the set-up warns of that", async () => {
     const { run, secondsUntilReset } = await bootMachine();
     const text = await run("rm /lib/modules/*/softdog.ko* && modprobe i6300esb && watchdog.sh install");
-    expect(text).toMatch(/warning: .*i6300ESB.* can take 5\.12 s/);
+    expect(text).toMatch(/i6300ESB .* within 5\.12 s.*\nwarning: /);
     const seconds = await secondsUntilReset();
     process.stdout.write(`i6300ESB alone: ${seconds} s\n`);
     expect(seconds).toBeLessThanOrEqual(5.12);
-    expect(seconds).toBeGreaterThan(allowedSeconds);
+    expect(seconds).toBeGreaterThan(hardwareSeconds);
   });
 
   it("comes in time although softdog was loaded with soft_noboot", async () => {
@@ -66,7 +68,66 @@ describe("the reset", { timeout }, () => {
     await run(
       "dmesg -c > /dev/null && printf 1 > $(configured) && before_start && [ ! -e $(configured).problem ] && printf V > $(configured)",
     );
-    expect(await secondsUntilReset()).toBeLessThanOrEqual(allowedSeconds);
+    expect(await secondsUntilReset()).toBeLessThanOrEqual(softdogSeconds);
+  });
+});
+
+describe("the default", { timeout }, () => {
+  const isLoaded = "[ -e /sys/module/softdog ]";
+
+  it("is softdog with free hardware, is found again after a boot, and needs no configuration", async () => {
+    const { run, secondsUntilReset } = await bootMachine();
+    expect(await run("modprobe i6300esb && watchdog.sh choose && identities")).toBe(`${softdog}\n${esb}`);
+    await run("[ ! -e /etc/berth/conf.d ] && [ ! -e /etc/systemd ]");
+    expect(await run(`${forgetBoot} && watchdog.sh start && identities`)).toBe(`${softdog}\n${esb}`);
+    expect(await run("cat /sys/class/watchdog/*/state /sys/class/watchdog/*/timeout | xargs")).toBe(
+      "inactive inactive 5 3",
+    );
+    expect(await secondsUntilReset()).toBeLessThanOrEqual(softdogSeconds);
+  });
+
+  it("leaves out IPMI, hardware that cannot be disarmed, and another program's device", async () => {
+    const { run } = await bootMachine();
+    await run(`${loadIpmi} && modprobe i6300esb heartbeat=5 nowayout=1 && ${loadIntel} && start_feeder /dev/watchdog2`);
+    expect(await run("watchdog.sh choose")).toMatch(
+      /IPMI .*--watchdog.*i6300ESB .*nowayout.*iTCO_wdt .*another program/s,
+    );
+    expect(await run("identities")).toBe(softdog);
+  });
+
+  it("is softdog alone on an upgraded host, also if the module was loaded with another timeout", async () => {
+    const { run } = await bootMachine();
+    expect(await run("modprobe -a softdog i6300esb && watchdog.sh start && identities")).toBe(softdog);
+    expect(await run("cat /sys/class/watchdog/watchdog0/timeout")).toBe("3");
+  });
+
+  it("is no device if another program holds softdog or the module is missing", async () => {
+    const { run } = await bootMachine();
+    const outcome = "watchdog.sh choose && watchdog.sh start 2> /dev/null && identities && cat $(configured).problem";
+    await run("modprobe softdog && start_feeder /dev/watchdog && modprobe i6300esb");
+    expect(await run(outcome)).toMatch(/^softdog cannot be used, because another program feeds it/);
+    await run("stop_feeder; printf V > /dev/watchdog; rmmod softdog && rm /lib/modules/*/softdog.ko*");
+    expect(await run(outcome)).toMatch(/^softdog cannot be used, because its driver provides no device$/m);
+    expect(await run("identities")).toBe("");
+  });
+
+  it("loads nothing in a container, with `watchdog: none`, or on a witness", async () => {
+    const { run } = await bootMachine();
+    const both = `watchdog.sh choose && watchdog.sh start && ! ${isLoaded}`;
+    await run(`touch /.container && ${both} && rm /.container`);
+    await run(`mkdir -p /etc/berth /var/lib/berth && echo 'watchdog: "none" # accepted' > /etc/berth/config.yaml`);
+    await run(`${both} && watchdog.sh prepare && ! ${isLoaded} && rm /etc/berth/config.yaml`);
+    await run(`echo '  "hypervisor": false,' > /var/lib/berth/fleet.json && watchdog.sh start && ! ${isLoaded}`);
+  });
+
+  it("keeps a configured device, and disarms it only if release 0.5.0 has left it armed", async () => {
+    const { run } = await bootMachine();
+    const restart = "printf 1 > /dev/watchdog && watchdog.sh start && cat /sys/class/watchdog/watchdog0/state";
+    await run(
+      "modprobe i6300esb && mkdir -p /etc/berth /run/berth && echo watchdog: /dev/watchdog > /etc/berth/config.yaml",
+    );
+    expect(await run(`${restart} && ! ${isLoaded}`)).toBe("inactive");
+    expect(await run(`touch /run/berth/watchdog-permit && ${restart}`)).toBe("active");
   });
 });
 
@@ -105,14 +166,14 @@ describe("the set-up", { timeout }, () => {
     const { run } = await bootMachine();
     await run(`${configureSoftdog("soft_noboot=1")} && ${setUpByNumber} && ${startDeadMan}`);
     expect(await run("cat $(configured).problem")).toMatch(/softdog does not reset the host .*soft_noboot/);
-    expect(await run("watchdog.sh install", "1")).toContain("stop berth-dead-man first");
-    expect(await run("stop_feeder; sleep 30; watchdog.sh install")).toContain(`resets this host ${allowedSeconds} s`);
+    expect(await run("watchdog.sh install", "1")).toContain("drain this host first");
+    expect(await run("stop_feeder; sleep 30; watchdog.sh install")).toContain(`within ${softdogSeconds} s`);
   });
 
   it("finds its device under another number, and falls back to softdog once it is gone", async () => {
     const { run } = await bootMachine();
     await run(`modprobe i6300esb && watchdog.sh install && ${forgetBoot}`);
-    expect(await run("modprobe softdog && before_start && identities")).toBe(`${esb}\n${softdog}`);
+    expect(await run("modprobe softdog && before_start && identities")).toBe(`${softdog}\n${esb}`);
     await run(`${forgetBoot} && rm /lib/modules/*/i6300esb.ko* && before_start`);
     expect(await run("identities")).toBe(softdog);
     expect(await run("cat $(configured).problem")).toContain(`${esb} cannot be used`);
@@ -124,7 +185,7 @@ describe("the set-up", { timeout }, () => {
     const { run } = await bootMachine();
     expect(await run(`${loadIntel} && ${setUpByNumber} && cat /sys/class/watchdog/*/timeout`)).toBe("5");
     const text = await run(`${startDeadMan} && watchdog.sh install`);
-    expect(text).toContain("Berth uses softdog, because iTCO_wdt");
+    expect(text).toMatch(/Software Watchdog .* 3 s.*\n.*iTCO_wdt .* 10 s/);
     expect(text).toContain("systemctl restart berth-dead-man");
     // As after a downgrade, this release's script is gone, and only the configured device is fed.
     await run(`rm /bin/watchdog.sh; stop_feeder; before_start && ${startDeadMan} && sleep 30`);

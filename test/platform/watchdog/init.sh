@@ -5,12 +5,12 @@ export PATH=/bin
 for mount in devtmpfs:/dev proc:/proc sysfs:/sys; do mount -t "${mount%:*}" none "${mount#*:}"; done
 stty -echo -onlcr
 
-configured() { cut -d ' ' -f 2 /etc/berth/conf.d/watchdog.yaml; }
+configured() { cut -d ' ' -f 2 /etc/berth/conf.d/watchdog.yaml 2> /dev/null || echo /run/berth-watchdog/device; }
 linked() { for path in "$(configured)" "$(configured)".d/*; do [ ! -e "$path" ] || realpath "$path"; done; }
 identities() { for path in $(linked); do cat "/sys/class/watchdog/${path##*/}/identity" 2> /dev/null || echo "$path"; done; }
 before_start() { $(grep ExecStartPre /etc/systemd/system/berth-dead-man.service.d/watchdog.conf | cut -d + -f 2); }
 
-# start_feeder DEVICE: stands in for the dead-man, or for another program.
+# start_feeder DEVICE: stands in for Berth, or for another program.
 start_feeder() {
   exec 3> "$1"
   (while printf 1 >&3; do sleep 0.5 3>&-; done) &
@@ -18,7 +18,7 @@ start_feeder() {
   exec 3>&-
 }
 
-# Leaves the device armed, as a dead-man does while guests run.
+# Leaves the device armed, as a dead-man of release 0.5.0 does while guests run.
 stop_feeder() { kill $feeder; wait $feeder; rm -f /run/dead-man.pid; }
 
 # hang DEVICE...: feeds each device once, and prints the uptime until the reset.

@@ -21,7 +21,7 @@ function buildInitramfs(): string {
   const programs = {
     init: readFileSync(join(import.meta.dirname, "init.sh")),
     "bin/watchdog.sh": readFileSync(join(import.meta.dirname, "../../../deploy/watchdog.sh")),
-    "bin/systemd-detect-virt": "#!/bin/sh\nfalse\n",
+    "bin/systemd-detect-virt": "#!/bin/sh\n[ -e /.container ]\n",
     "bin/systemctl": '#!/bin/sh\n[ "$1" != show ] || cat /run/dead-man.pid 2> /dev/null || echo 0\n',
   };
   for (const [path, text] of Object.entries(programs)) writeFileSync(join(root, path), text, { mode: 0o755 });
