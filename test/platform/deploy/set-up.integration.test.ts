@@ -49,6 +49,7 @@ describe("deploy/set-up.sh", () => {
       "/etc/systemd/system/berth-dead-man.service",
       "/etc/systemd/system/berth-maintain.service",
       "/etc/systemd/system/berth-maintain.timer",
+      "/etc/systemd/system/berth-watchdog.service",
       "/etc/udev/rules.d/59-berth.rules",
       "/etc/ufw/applications.d/berth",
       "/usr/lib/firewalld/services/berth-direct.xml",
@@ -219,6 +220,13 @@ describe("the systemd units", () => {
     expect(text).toMatch(/^WatchdogSec=/m);
     // The default SIGABRT would stay pending forever in a stopped process.
     for (const name of ["berth-agent", "berth-dead-man"]) expect(unit(name)).toMatch(/^WatchdogSignal=SIGKILL$/m);
+  });
+
+  it("keep the feeder running while the other units stop, and stop it last at shutdown", () => {
+    expect(unit("berth-dead-man")).toMatch(/^Wants=berth-watchdog\.service$/m);
+    expect(unit("berth-watchdog")).not.toMatch(/^(PartOf|BindsTo|Requires|Requisite|StopPropagatedFrom)=/m);
+    expect(unit("berth-watchdog")).toMatch(/^Before=berth-dead-man\.service .*libvirt-guests\.service/m);
+    expect(unit("berth-watchdog")).toMatch(/^RefuseManualStop=yes$/m);
   });
 
   it("never stop the dead-man when the agent stops", () => {

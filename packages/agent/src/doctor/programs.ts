@@ -31,7 +31,7 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   "perl-base": { programs: "perl", relation: "essential" },
   sed: essential("sed"),
   tar: essential("tar"),
-  "util-linux": essential("blkdiscard blockdev dmesg flock setpriv wdctl"),
+  "util-linux": essential("blkdiscard blockdev chrt dmesg flock setpriv wdctl"),
   passwd: { programs: "groupadd", relation: "Depends" },
   attr: { programs: "setfattr", relation: "Recommends", neededBy: "guests" },
   iproute2: { programs: "ss", relation: "Recommends", neededBy: "guests" },
