@@ -4,7 +4,6 @@ import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { softdogMs } from "@berth/claims";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { otherRelease } from "../../support/debian-package.ts";
 import { packageOf, releases } from "../../support/released-checkout.ts";
 import { Lab } from "./lab.ts";
 import type { Machine } from "./machine.ts";
@@ -18,19 +17,6 @@ const setUp = "/usr/lib/berth/package/deploy/set-up.sh";
 const graceSeconds = 15;
 /** Longer than any device's timeout in these tests. */
 const timeoutSeconds = 6;
-
-/** Each of these packages passes the set-up's own check. One daemon then hangs past the timeout, and fails. */
-function addPackages(directory: string): void {
-  copyFileSync(packageOf(releases.latest), join(directory, "earlier.deb"));
-  for (const daemon of ["agent", "dead-man"])
-    otherRelease(join(directory, "berth.deb"), join(directory, `broken-${daemon}.deb`), {
-      version: `9.0.0+${daemon}`,
-      code: `if (process.argv[2] === "${daemon}" && process.env.NOTIFY_SOCKET) {
-        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${timeoutSeconds * 1_000});
-        process.exit(1);
-      }`,
-    });
-}
 
 describe.each(["bookworm", "trixie"] as const)("a host with Debian %s", { timeout: 1_800_000 }, (release) => {
   let lab: Lab | undefined;
@@ -70,6 +56,16 @@ describe.each(["bookworm", "trixie"] as const)("a host with Debian %s", { timeou
     expect([await guestPid(), await pauses(), await armed()]).toEqual([...before, devices]);
   }
 
+  /** Runs an upgrade after which one unit hangs for longer than the devices' timeout, and then fails. */
+  async function failUpgrade(unit: string, command: string): Promise<void> {
+    const release = await output("readlink /usr/lib/berth/current");
+    const dropIn = `/run/systemd/system/${unit}.service.d`;
+    const start = `readlink /usr/lib/berth/current | grep -qxF ${release} || ! sleep ${timeoutSeconds}`;
+    await host.must(`mkdir -p ${dropIn}; printf '[Service]\\nExecStartPre=sh -c "${start}"\\n' > ${dropIn}/fail.conf`);
+    expect((await host.run(command)).out).toContain("was rolled back");
+    await host.must(`rm -r ${dropIn}; systemctl daemon-reload`);
+  }
+
   async function configure(): Promise<void> {
     await host.must(
       `printf 'shutdown_timeout: 1\\nrestart_grace: ${graceSeconds}\\npower_up_wait: 0\\n' > /etc/berth/conf.d/test.yaml`,
@@ -100,7 +96,8 @@ describe.each(["bookworm", "trixie"] as const)("a host with Debian %s", { timeou
   }
 
   beforeAll(async () => {
-    lab = new Lab({ guests: ["web1"], addFiles: addPackages });
+    const addFiles = (directory: string) => copyFileSync(packageOf(releases.latest), join(directory, "earlier.deb"));
+    lab = new Lab({ guests: ["web1"], addFiles });
     host = await lab.machine("h1", { watchdog: true, memoryMib: 2048 }, release);
     await host.must("cp /var/tmp/ticking.rom /var/lib/libvirt/images/");
   }, 3_600_000);
@@ -146,11 +143,6 @@ describe.each(["bookworm", "trixie"] as const)("a host with Debian %s", { timeou
     "systemctl kill -s KILL berth-watchdog",
     "! systemctl stop berth-watchdog && ! systemctl restart berth-watchdog",
   ])("pauses nothing on `%s`", (command) => undisturbed(() => host.must(command), both));
-
-  it("survives an upgrade from this release whose dead-man fails", async () => {
-    await undisturbed(async () => expect((await host.run(install("broken-dead-man"))).out).toContain("rolled"), both);
-    await host.must(install("berth"));
-  });
 
   it.each([
     "systemctl stop berth-agent",
@@ -223,13 +215,13 @@ describe.each(["bookworm", "trixie"] as const)("a host with Debian %s", { timeou
       await expect.poll(armed, patience).toBe(earlier);
     }, 1_800_000);
 
-    it.each(["agent", "dead-man"])("survives an upgrade whose %s fails", async (daemon) => {
-      const upgrade = async () => expect((await host.run(install(`broken-${daemon}`))).out).toContain("rolled back");
-      await undisturbed(upgrade, earlier);
+    it("survives upgrades whose dead-man or agent fails", async () => {
+      await undisturbed(() => failUpgrade("berth-dead-man", install("berth")), earlier);
+      await undisturbed(() => failUpgrade("berth-agent", setUp), earlier);
     });
 
     it("is guarded after an upgrade, and keeps its profile", async () => {
-      await undisturbed(() => host.must(install("berth")), current);
+      await undisturbed(() => host.must("dpkg --configure berth"), current);
       expect(await host.must("berth status")).toMatch(/profile lan$/m);
     });
 
