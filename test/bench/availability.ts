@@ -60,14 +60,14 @@ export async function benchAvailability(
   }
   await fleet?.stop();
   const verdict = misses.length === 0 ? "These rows meet their targets." : `Missed:\n${misses.join("\n")}`;
-  process.stdout.write(`\nProfile lan, ${networks} networks, on_isolated=${onIsolated}. ${verdict}\n`);
+  process.stdout.write(`\nProfile lan-guarded, ${networks} networks, on_isolated=${onIsolated}. ${verdict}\n`);
   return misses.length === 0;
 }
 
 /** Starts the guests on h1 without Berth, which then adopts them unless that is left to the row. */
 async function startFleet(onIsolated: string, isLeftToRow: boolean, hasTwoNetworks: boolean): Promise<Fleet> {
   const config = [`guest_defaults: { on_isolated: ${onIsolated} }`];
-  const fleet = await Fleet.start({ profile: "lan", guests, config, berth: false });
+  const fleet = await Fleet.start({ profile: "lan-guarded", guests, config, berth: false });
   try {
     const h1 = fleet.host("h1");
     for (const host of fleet.hosts) mkdirSync(host.disk(dirname(localDisk)), { recursive: true });

@@ -22,9 +22,9 @@ const idleSizes: readonly (IdleCase & Pick<FleetCase, "limitSeconds">)[] = [
 export const fleetCases: readonly FleetCase[] = [
   { name: "claim", limitSeconds: 90, measure: claimCase },
 
+  failoverCase("lan-guarded"),
   failoverCase("lan"),
   failoverCase("fast"),
-  failoverCase("lan-watchdog"),
   { name: "failover-release", limitSeconds: 600, measure: (init) => releaseCase(init, releases.firstPackage) },
   { name: "failover-records", limitSeconds: 600, measure: (init) => releaseCase(init, releases.stopTable, "locked") },
   { name: "isolated", limitSeconds: 300, measure: isolationCase },
@@ -81,7 +81,7 @@ async function* isolationCase({ size }: CaseInit): AsyncGenerator<CaseResult> {
  * minus half a renewal period, plus fencing and claiming. The start itself is excluded, because it depends on the
  * hypervisor and the machine.
  */
-const targetSeconds = { lan: 5.1, fast: 3, "lan-watchdog": 10.1 } as const;
+const targetSeconds = { lan: 5.1, fast: 3, "lan-guarded": 7.1 } as const;
 
 function failoverCase(profile: keyof typeof targetSeconds): FleetCase {
   return {

@@ -133,20 +133,24 @@ function summaryOf(result: CaseResult | undefined): string {
   return lines.map((line) => `  ${line}\n`).join("");
 }
 
-/** Every profile is compared with Pacemaker. The one with a watchdog is also compared with SBD, which waits for one too. */
+/** The default profile is compared with the set-ups that also fence a hung host. The others have `watchdog: none`. */
 const failoverPeers = [
-  { peer: "pacemaker + corosync", prefix: "berth", unit: "x pacemaker" },
-  { peer: sbdProgram, prefix: "berth, profile lan-watchdog", unit: "x pacemaker with sbd" },
+  { peer: "pacemaker + corosync", profiles: ["lan", "fast"], limit: 1, unit: "x pacemaker" },
+  { peer: "pacemaker + corosync, stonith", profiles: ["lan-guarded"], limit: 0.85, unit: "x pacemaker with stonith" },
+  { peer: sbdProgram, profiles: ["lan-guarded"], limit: 0.4, unit: "x pacemaker with sbd" },
 ];
 
 function failoverTargets(figures: readonly FleetFigure[]): readonly Target[] {
-  return failoverPeers.flatMap(({ peer, prefix, unit }) => {
+  return failoverPeers.flatMap(({ peer, profiles, limit, unit }) => {
     const theirs = figures.find(({ program: name }) => name === peer);
     if (theirs === undefined) return [];
     return figures
-      .filter(({ group, program: name }) => group === "failover" && name.startsWith(prefix))
+      .filter(
+        ({ group, program: name }) =>
+          group === "failover" && profiles.some((each) => name === `berth, profile ${each}`),
+      )
       .map(({ program: name, ms }) => {
-        return { what: `power cut to failover, ${name}`, limit: 1, seen: median(ms) / median(theirs.ms), unit };
+        return { what: `power cut to failover, ${name}`, limit, seen: median(ms) / median(theirs.ms), unit };
       });
   });
 }

@@ -1,5 +1,5 @@
 /**
- * Pacemaker with diskless SBD, the counterpart of the profile `lan-watchdog`. No device confirms a fence: the survivors
+ * Pacemaker with diskless SBD, the counterpart of Berth's watchdog device. No device confirms a fence: the survivors
  * wait until the lost host's watchdog must have reset it. A power cut needs no watchdog, so sbd gets /dev/null.
  */
 import { execFileSync } from "node:child_process";

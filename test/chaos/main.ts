@@ -36,8 +36,8 @@ Injects random faults into private hosts with real guests, and exits with 1 if a
   --fleets N         split the episodes between this many fleets
   --hosts N          the hosts of a fleet (default: 3)
   --guests N         its guests (default: 4). A further one is pinned to h1
-  --profile NAME     fast (the default), lan, lan-watchdog, standard or wan. Faults and deadlines scale with it. The last
-                     three give each host a named pipe as its watchdog device, which reboots the host when it expires
+  --profile NAME     fast (the default), lan, lan-guarded, lan-watchdog, standard or wan. Faults and deadlines scale with
+                     it. The last four give each host a simulated watchdog device, which reboots it when it expires
   --moves            migrate guests during the faults
   --data             first make snapshots, disk moves, stale copies and hosts that lack an image
   --clock            add faults that set the wall clock of the whole machine

@@ -22,11 +22,12 @@ it.each(profileNames)("runs the profile %s, with a watchdog device if it allows 
     .toEqual({ profile, watchdog: profile.watchdogMs > 0 ? "fed" : "absent" });
 });
 
-it("reboots a host whose dead-man stops feeding the watchdog device", async () => {
-  await using fleet = await Fleet.start({ hosts: 1, guests: [], later: ["ctl-h1"], profile: "lan-watchdog" });
+it("reboots a host with a guest whose agent and dead-man hang", async () => {
+  const guests = [{ name: "web", meta: ["on_isolated=pause"] }];
+  await using fleet = await Fleet.start({ hosts: 1, guests, later: ["ctl-h1"], profile: "lan-guarded" });
   const resets = new WatchdogResets(fleet);
-  await expect.poll(() => reportOf(fleet), within).toMatchObject({ watchdog: "fed" });
-  fleet.host("h1").daemon("dead-man").signal("SIGSTOP");
+  await fleet.settled(["web"], { withinMs: 60_000 });
+  for (const daemon of ["dead-man", "agent"] as const) fleet.host("h1").daemon(daemon).signal("SIGSTOP");
   await expect.poll(() => resets.take(), within).toMatchObject([{ host: "h1" }]);
   await expect.poll(() => reportOf(fleet), within).toMatchObject({ watchdog: "fed" });
 });
@@ -36,6 +37,6 @@ it("refuses an unknown profile", () => {
   const options = ["--profile", "slow", "--episodes", "0"];
   expect(spawnSync(process.execPath, [main, ...options], { encoding: "utf8" })).toMatchObject({
     status: 64,
-    stderr: 'There is no profile "slow". Choose one of: fast, lan, lan-watchdog, standard, wan.\n',
+    stderr: 'There is no profile "slow". Choose one of: fast, lan, lan-guarded, lan-watchdog, standard, wan.\n',
   });
 });

@@ -125,7 +125,7 @@ describe("a guest stays on exactly one host", () => {
   });
 });
 
-describe("agent and dead-man both stopped, with no watchdog device", () => {
+describe("agent and dead-man both stopped, with `watchdog: none`", () => {
   it("cause a split brain until they resume, a risk that the status reports in advance", async () => {
     const owner = await fleet.ownerOf("pair");
     expect((await degradedOn(owner)).join("; ")).toMatch(/watchdog/);

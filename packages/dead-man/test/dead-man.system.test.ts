@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { findGuestProcesses, isAlive, killProcess, processAt } from "@berth/drivers/libvirt/guest-process";
 import { checksummedLine } from "@berth/runtime/state/checksummed-line";
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
@@ -196,7 +196,7 @@ describe("the dead-man's log", () => {
 });
 
 describe("the watchdog device", () => {
-  it("is fed until an unkillable guest outlives the stop deadline, and never afterward", async ({ skip }) => {
+  it("is not fed after the lease while an unkillable guest is left", async ({ skip }) => {
     // A process in a frozen cgroup v1 ignores SIGKILL until it is thawed, like a process stuck in the kernel.
     using hierarchy = cgroupHierarchy("freezer");
     if (hierarchy === undefined) return skip("this kernel mounts no freezer, so nothing here is unkillable");
@@ -208,7 +208,6 @@ describe("the watchdog device", () => {
     run.feed(60_000, [listed("berth-unkillable", { process: guest })]);
     await startDeadMan("--watchdog", `${device.slice(device.indexOf("/run/"))}`);
     await vi.waitFor(() => expect(readFileSync(device).length).toBeGreaterThan(5), generous);
-    expect(run.heartbeat()).toMatchObject({ watchdog: "fed" });
 
     const freezer = `${hierarchy.root}/berth-dead-man-test`;
     mkdirSync(freezer);
@@ -218,7 +217,10 @@ describe("the watchdog device", () => {
     try {
       await vi.waitFor(() => expect(readFileSync(`${freezer}/freezer.state`, "utf8").trim()).toBe("FROZEN"), generous);
       run.feed(0, [listed("berth-unkillable", { process: guest })], { killMs: 500, stopMs: 1_000 });
-      await vi.waitFor(() => expect(run.heartbeat()?.watchdog, run.log).toBe("stopped"), generous);
+      await vi.waitFor(
+        () => expect(readFileSync(`${run.outside}/watchdog-state`, "utf8"), run.log).toContain("stopped"),
+        generous,
+      );
       const { length } = readFileSync(device);
       const { poll = 0 } = run.heartbeat() ?? {};
       await vi.waitFor(() => expect(run.heartbeat()?.poll ?? 0).toBeGreaterThan(poll + 10), generous);
@@ -231,23 +233,20 @@ describe("the watchdog device", () => {
     await vi.waitFor(() => rmdirSync(freezer), generous);
   });
 
-  it("is disarmed on a clean exit only if no protected guest is running", async () => {
+  it("is fed past the lease after a clean exit only if no protected guest was running", async () => {
     run = host.newRun();
     await host.guests("armed");
-    const device = `${run.outside}/watchdog`;
-    const inside = device.slice(device.indexOf("/run/"));
-    writeFileSync(device, "");
-    run.feed(60_000, [listed("armed")]);
-    await startDeadMan("--watchdog", inside);
-    await run.signal("TERM");
-    await vi.waitFor(() => expect(run.log).toContain("WATCHDOG_ARMED"), generous);
-    expect(readFileSync(device, "latin1")).toMatch(/^1+$/);
-
+    const verdictAfterExit = async (guest: string) => {
+      run.feed(60_000, [listed(guest)]);
+      await startDeadMan();
+      const { pid } = run.heartbeat() ?? {};
+      await run.signal("TERM");
+      await vi.waitFor(() => expect(existsSync(host.libvirtd.outsidePath(`/proc/${pid}/fd/0`))).toBe(false), generous);
+      return readFileSync(`${run.outside}/watchdog-verdict`, "utf8");
+    };
+    expect(await verdictAfterExit("armed")).toMatch(/ 0 0\n$/);
     // As at the end of a host's shutdown, the feed still lists a guest but none is running.
-    run.feed(60_000, [listed("nobody")]);
-    await startDeadMan("--watchdog", inside);
-    await run.signal("TERM");
-    await vi.waitFor(() => expect(readFileSync(device, "latin1")).toMatch(/V/), generous);
+    expect(await verdictAfterExit("nobody")).toMatch(/ [1-9]\d* [1-9]\d*\n$/);
   });
 });
 

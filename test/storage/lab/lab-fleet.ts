@@ -57,6 +57,7 @@ export class LabFleet implements AsyncDisposable {
   async startBerth(machine: Machine, settings: HostSettings): Promise<void> {
     if (!this.#configured.has(machine.name)) await this.#configure(machine, settings);
     await machine.run(`socat TCP-LISTEN:${relayPort},fork,reuseaddr UNIX-CONNECT:/run/berth/agent.sock &`);
+    if (!hasOwnWatchdog(settings)) await this.#startWatchdog(machine);
     await startService(machine, this.berth, "dead-man");
     await startService(machine, this.berth, "agent", settings.dropIn);
   }
@@ -65,6 +66,15 @@ export class LabFleet implements AsyncDisposable {
     const running = this.#children.filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null);
     for (const child of running) child.kill("SIGKILL");
     await Promise.all(running.map((child) => once(child, "exit")));
+  }
+
+  /** The simulated device is linked where the dead-man's unit expects softdog, and powers the machine off. */
+  async #startWatchdog(machine: Machine): Promise<void> {
+    const deploy = `${this.berth.directory}/deploy`;
+    await machine.run(`
+      mkdir -p /run/berth /run/berth-watchdog; mkfifo /run/berth-watchdog/device
+      ${deploy}/compose/simulated-watchdog.sh /run/berth-watchdog/device sh -c 'echo o > /proc/sysrq-trigger' &
+      nice -n -20 ${deploy}/feed-watchdog.sh /run/berth berth-dead-man &`);
   }
 
   async #configure(machine: Machine, { policy, config = [] }: HostSettings): Promise<void> {
@@ -108,4 +118,8 @@ export class LabFleet implements AsyncDisposable {
   #path(host: HostName, name: string): string {
     return join(this.#lab.directory, host, name);
   }
+}
+
+function hasOwnWatchdog({ config = [] }: HostSettings): boolean {
+  return config.some((line) => line.startsWith("watchdog:"));
 }

@@ -41,7 +41,10 @@ export async function readSectors(machine: Machine, path: string, ddOptions = ""
 
 export async function startLabTestbed(
   setUp: LabStorageSetUp,
-  { profile = profiles.lan, ...options }: TestbedOptions & MachineOptions & { readonly profile?: Profile } = {},
+  {
+    profile = profiles["lan-guarded"],
+    ...options
+  }: TestbedOptions & MachineOptions & { readonly profile?: Profile } = {},
 ): Promise<Testbed> {
   await using stack = new AsyncDisposableStack();
   const lab = stack.use(await Lab.start());

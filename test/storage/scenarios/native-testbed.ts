@@ -21,7 +21,9 @@ export async function startNativeTestbed(
   options: TestbedOptions = {},
 ): Promise<Testbed> {
   await using stack = new AsyncDisposableStack();
-  const fleet = stack.use(await Fleet.start({ profile: "lan", guests: [], config: commonConfig, berth: false }));
+  const fleet = stack.use(
+    await Fleet.start({ profile: "lan-guarded", guests: [], config: commonConfig, berth: false }),
+  );
   const guest = stack.use(new WritingGuest(join(fleet.folder, "guest"), tinyGuestType()));
   const storage = await setUp(fleet, stack);
   const linkGuest = (host: Host) =>

@@ -202,21 +202,6 @@ describe("a simulated fleet", () => {
     expect(runningHosts(await settled())).toEqual(runningHosts(before));
   });
 
-  it("measures the overlap when the agent and the dead-man are frozen without a watchdog", async () => {
-    const { host, guests } = chooseHost(await settled());
-    expect(hostOf(status(), host)?.degraded?.join()).toContain("no watchdog device");
-    expect(sim("freeze", host, "--all")).toMatchObject({ status: 0, stderr: expect.stringContaining("watchdog") });
-    await vi.waitFor(() => expect(sim("status").stdout).toContain("OVERLAP"), waitOptions);
-    expect(sim("thaw", host).status).toBe(0);
-    const now = await vi.waitFor(() => {
-      const found = statusWithOverlap();
-      expect(found.guests.map((guest) => on(guest, "running").length)).toEqual([1, 1, 1]);
-      return found;
-    }, waitOptions);
-    expect(now.overlap_seconds).toBeGreaterThan(0);
-    expect(guests).not.toEqual([]);
-  });
-
   it("streams its events to `sim watch`, and leaves nothing behind after `sim down`", async () => {
     const runDirectory = readMarker(dir)?.runFolder ?? "";
     expect(existsSync(runDirectory)).toBe(true);
@@ -236,11 +221,11 @@ describe("a simulated fleet", () => {
   });
 });
 
-describe("a simulation with watchdog devices", () => {
+describe("a simulation with the default profile", () => {
   it("resets a host whose agent and dead-man are frozen, and cleans up after being killed", async () => {
     const parent: ChildProcess = spawn(
       process.execPath,
-      [launcher, "sim", "up", "-n", "3", "--guests", "3", "--watchdog", "--dir", dir],
+      [launcher, "sim", "up", "-n", "3", "--guests", "3", "--dir", dir],
       { env, stdio: "ignore" },
     );
     await vi.waitFor(() => expect(existsSync(readMarker(dir)?.controlSocket ?? "")).toBe(true), waitOptions);
