@@ -72,7 +72,11 @@ export class ProcessHost {
       command: ["setpriv", "--pdeathsig", "KILL", launcher],
       directory: stateDir,
       // The guests get state records and readiness checks, as real ones do.
-      env: { BERTH_TEST_RECORDS: "yes", ...(countsCalls && { NODE_OPTIONS: `--import=${callProbe}` }) },
+      env: {
+        BERTH_TEST_RECORDS: "yes",
+        BERTH_WATCHDOG: "none",
+        ...(countsCalls && { NODE_OPTIONS: `--import=${callProbe}` }),
+      },
       ipc: countsCalls,
       configFile: join(stateDir, "config.yaml"),
     });

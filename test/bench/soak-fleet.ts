@@ -37,7 +37,11 @@ export class SoakHost {
       command: [launcher],
       directory: this.#directory,
       configFile: join(this.#directory, "config.yaml"),
-      env: { BERTH_TEST_RETENTION: String(retentionSeconds), NODE_OPTIONS: `--expose-gc --import=${probe}` },
+      env: {
+        BERTH_WATCHDOG: "none",
+        BERTH_TEST_RETENTION: String(retentionSeconds),
+        NODE_OPTIONS: `--expose-gc --import=${probe}`,
+      },
       ipc: true,
     });
   }

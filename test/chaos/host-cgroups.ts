@@ -1,7 +1,9 @@
 /** The cgroups that limit a host during a fault are children of the caller's, whose limits still apply. */
+
 import { mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { readOrUndefined } from "@berth/runtime/state/read-text";
 import { makeContainerCgroups } from "../support/container-cgroups.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 
@@ -29,6 +31,8 @@ export async function confine(
     if (controller === "cpu") writeFileSync(join(group, name, "cpu.shares"), String(share));
   }
   for (const pid of processesOf(host)) {
+    // The watchdog device's feeder has a real-time unit with protected memory, which these faults do not reach.
+    if (readOrUndefined(`/proc/${pid}/comm`)?.startsWith("feed-watchdog")) continue;
     const daemon = (["agent", "dead-man"] as const).find((each) => host.runningDaemon(each)?.pid === Number(pid));
     await writeUnlessGone(`/proc/${pid}/oom_score_adj`, String(oomScores[daemon ?? "others"]));
     await move(pid, join(group, daemon ?? "others"));

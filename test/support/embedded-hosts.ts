@@ -42,6 +42,8 @@ export function embeddedHosts(guests: readonly string[]) {
       command: ["setpriv", "--pdeathsig", "KILL", "--", join(checkout, "packages/cli/bin/berth.js")],
       directory: stateDir(host),
       configFile: configFile(host),
+      // These hosts share one machine, so nothing can reset them. Release 0.5.0 does not know the setting.
+      env: { BERTH_WATCHDOG: checkout === thisCheckout ? "none" : "" },
     });
     running.set(host, daemons);
     daemons.start("dead-man");

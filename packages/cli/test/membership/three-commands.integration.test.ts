@@ -19,6 +19,7 @@ function hostIn(root: string, name: string) {
     BERTH_STATE_DIR: stateDir,
     BERTH_RUN_DIR: runDir,
     BERTH_EMBEDDED: "true",
+    BERTH_WATCHDOG: "none",
     BERTH_POLICY: join(root, "site.cf"),
     BERTH_HTTP_LISTEN: `${ownLoopback()}:7948`,
   };
