@@ -39,7 +39,9 @@ it("the table of programs has every program that an installed script runs", () =
   const files = globSync("deploy/{*.sh,lib/*.sh,drbd-fence-peer,debian/*,fence/*}", { cwd: checkout });
   // `bash --pretty-print` drops comments and puts each `case` pattern on its own line.
   const scripts = files.filter((file) => !forDevelopers.includes(file)).map((file) => bash("--pretty-print", file));
-  const code = scripts.map((script) => withoutStrings(script.replaceAll(/^[^(\n]*\)$|\$?\(\(.*?\)\)/gm, ""))).join("\n");
+  const code = scripts
+    .map((script) => withoutStrings(script.replaceAll(/^[^(\n]*\)$|\$?\(\(.*?\)\)/gm, "")))
+    .join("\n");
   const own = new Set([...captures(code, /^\s*(?:function )?(\w+) \(\)/gm), ...bash("-c", "compgen -bk").split("\n")]);
   const command =
     /(?:^|[;|&(]|\b(?:if|elif|while|until|then|do|exec) )\s*(?:! |\w+=[^\s;]* )*([a-z][\w-]*)(?=[\s;]|$)/gm;

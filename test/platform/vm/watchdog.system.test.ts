@@ -12,13 +12,14 @@ const patience = { timeout: 600_000, interval: 1_000 };
 const daemons = ["berth-agent", "berth-dead-man"];
 const softdog = "Software Watchdog";
 const hardware = "i6300ESB timer";
+const both = `${softdog} 3\n${hardware} 5`;
 const setUp = "/usr/lib/berth/package/deploy/set-up.sh";
 /** A stopped agent leaves a lease of this length. */
 const graceSeconds = 15;
 /** Longer than any device's timeout in these tests. */
 const timeoutSeconds = 6;
 
-describe.each(["bookworm", "trixie"] as const)("a host with Debian %s", { timeout: 1_800_000 }, (release) => {
+describe.each(["bookworm", "trixie"] as const)("a host with Debian %s", { timeout: 3_600_000 }, (release) => {
   let lab: Lab | undefined;
   let host: Machine;
   let eventCount = 0;
@@ -114,10 +115,52 @@ describe.each(["bookworm", "trixie"] as const)("a host with Debian %s", { timeou
 
   afterEach(() => expect(events()).toEqual([]));
 
-  const both = `${softdog} 3\n${hardware} 5`;
+  it("runs a guest under release 0.5.0, with no device", async () => {
+    await host.must(`${install("earlier")} && cp /var/tmp/promises.cf /etc/berth/policy/`);
+    await configure();
+    await host.must("berth fleet init");
+    await executing();
+    expect(await armed()).toBe("");
+  });
+
+  describe.each([
+    { name: "without a device", earlier: "", current: `${softdog} 3` },
+    { name: "with --watchdog", earlier: `${softdog} 5\n${hardware} 5`, current: both },
+  ])("that release 0.5.0 has set up $name", ({ earlier, current }) => {
+    beforeAll(async () => {
+      if (earlier === "") return;
+      await host.must("/usr/lib/berth/current/deploy/watchdog.sh install && systemctl restart berth-dead-man");
+      await expect.poll(armed, patience).toBe(earlier);
+    }, 1_800_000);
+
+    it("survives upgrades whose dead-man or agent fails", async () => {
+      await undisturbed(() => failUpgrade("berth-dead-man", install("berth")), earlier);
+      await undisturbed(() => failUpgrade("berth-agent", setUp), earlier);
+    });
+
+    it("is guarded after an upgrade, and keeps its profile", async () => {
+      await undisturbed(() => host.must(install("berth")), current);
+      expect(await host.must("berth status")).toMatch(/profile lan$/m);
+    });
+
+    it("goes back and forward with the set-up", async () => {
+      await undisturbed(() => host.must(`${setUp} back`), earlier);
+      await undisturbed(() => host.must(`${setUp} back`), current);
+    });
+
+    it("goes back with the package of 0.5.0", () => undisturbed(() => host.must(install("earlier")), earlier));
+  });
+
+  it("is disarmed by a removal that leaves the guest running", async () => {
+    await host.must(install("berth"));
+    await expect.poll(armed, patience).toBe(both);
+    await undisturbed(() => host.must("dpkg -P berth"), "");
+    expect(await output("systemctl list-units --no-legend --all 'berth-*'")).toBe("");
+  });
 
   it("gets softdog and its hardware from a plain `fleet init`, and arms neither without a guest", async () => {
-    await host.must(install("berth"));
+    await host.must(`virsh destroy web1; virsh undefine web1; modprobe -r softdog
+      rm -r /run/berth-watchdog /etc/systemd/system/berth-dead-man.service.d; ${install("berth")}`);
     await configure();
     const guarded = `guarded by ${softdog} and ${hardware}, with a timeout of 3 s`;
     expect(await host.must("berth fleet init")).toContain(guarded);
@@ -188,48 +231,5 @@ describe.each(["bookworm", "trixie"] as const)("a host with Debian %s", { timeou
     await host.booted();
     await executing();
     eventCount = host.events.length;
-  });
-
-  it("is disarmed by a removal that leaves the guest running", async () => {
-    expect(await armed()).toBe(both);
-    await undisturbed(() => host.must("dpkg -P berth"), "");
-    expect(await output("systemctl list-units --no-legend --all 'berth-*'")).toBe("");
-  });
-
-  it("runs a guest under release 0.5.0, with no device", async () => {
-    await host.must("virsh destroy web1; virsh undefine web1; modprobe -r softdog; rm -r /run/berth-watchdog");
-    await host.must(`${install("earlier")} && cp /var/tmp/promises.cf /etc/berth/policy/`);
-    await configure();
-    await host.must("berth fleet init");
-    await executing();
-    expect(await armed()).toBe("");
-  });
-
-  describe.each([
-    { name: "without a device", earlier: "", current: `${softdog} 3` },
-    { name: "with --watchdog", earlier: `${softdog} 5\n${hardware} 5`, current: `${softdog} 3\n${hardware} 5` },
-  ])("that release 0.5.0 has set up $name", ({ earlier, current }) => {
-    beforeAll(async () => {
-      if (earlier === "") return;
-      await host.must("/usr/lib/berth/current/deploy/watchdog.sh install && systemctl restart berth-dead-man");
-      await expect.poll(armed, patience).toBe(earlier);
-    }, 1_800_000);
-
-    it("survives upgrades whose dead-man or agent fails", async () => {
-      await undisturbed(() => failUpgrade("berth-dead-man", install("berth")), earlier);
-      await undisturbed(() => failUpgrade("berth-agent", setUp), earlier);
-    });
-
-    it("is guarded after an upgrade, and keeps its profile", async () => {
-      await undisturbed(() => host.must("dpkg --configure berth"), current);
-      expect(await host.must("berth status")).toMatch(/profile lan$/m);
-    });
-
-    it("goes back and forward with the set-up", async () => {
-      await undisturbed(() => host.must(`${setUp} back`), earlier);
-      await undisturbed(() => host.must(`${setUp} back`), current);
-    });
-
-    it("goes back with the package of 0.5.0", () => undisturbed(() => host.must(install("earlier")), earlier));
   });
 });

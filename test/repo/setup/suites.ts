@@ -180,6 +180,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
       "test/platform/deploy/package-lifecycle.system.test.ts",
       "test/platform/deploy/package-upgrade.system.test.ts",
       "test/platform/deploy/shutdown-order.system.test.ts",
+      "test/platform/deploy/watchdog-unit.system.test.ts",
     ],
     needs: ["libvirt", "systemd-host", "outdated-package", "latest-package"],
   },
