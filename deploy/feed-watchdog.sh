@@ -7,7 +7,9 @@ set -u
 case ${1:-} in "" | -h | --help) exec sed -n '2,5s/^# //p' "$0" ;; esac
 run=$1 unit=${2:-}
 
-exec {lock}> "$run/watchdog-lock" && flock -n "$lock" || exit 0
+exec {lock}> "$run/watchdog-lock" || exit 0
+# The unit waits for a feeder that a dead-man outside systemd has started.
+if [ -n "$unit" ]; then flock "$lock" || exit 1; else flock -n "$lock" || exit 0; fi
 exec {never}<> <(:)
 
 # The agent trusts a report for 2 s, so a device stays armed for longer than that after the list has become empty.
@@ -126,6 +128,7 @@ while :; do
     disarm
     [ -e "$0" ] || rm -f "$run"/watchdog-{permit,extension,verdict,devices}
     rm -f "$run/watchdog-state"
+    [ -n "$unit" ] && [ -e "$0" ] && exit 75
     exit 0
   fi
   # A line of constant length replaces the last one without a rename.
