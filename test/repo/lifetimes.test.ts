@@ -35,7 +35,7 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     extended-leases#disputed fences#fenced former-incarnation.json lease-extender#granted lease-extender#grants
     long-grants#grants membership#sealedBy record:returned-lease record:voter-holds record:voter-host
     failover-poll#answers failover-poll#replies failover-poll#verdicts outage-grace#aliveMs outage-grace#awaited
-    lease-lapses#lapsedMs standby#downSinceMs state#awaited state#contested state#endedRuns state#extensions
+    lease-lapses#lapses standby#downSinceMs state#awaited state#contested state#endedRuns state#extensions
     state#hosts state#lastRenewalAt state#leases state#replaced state#syncedOrders state#waiting`,
   revocations: `
     farewells.json fleet-key-copies.json member-list#byHost member-list#paths members.json
@@ -72,7 +72,7 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     fleet-pass#guests fleet.lock former-firmware#cleared freed-disks#guests freed-disks#pending
     guest-controller#awaitingDeadMan guest-networks#askingAgent guest-networks#awaitingAgent guest-networks#reading
     guest-networks#tracked history-keeper#migrating history-keeper#unrestored home-recorder#due
-    home-recorder#removed home-recorder#unmarked home-recorder#watches host-guests#frozen job-tools
+    home-recorder#removed home-recorder#unmarked home-recorder#watches host-guests#frozen job-tools watchdog-state
     job-voter#failed job-voter#pending job-voter#sources late-accepts#groups
     local-states#defined local-states#due move-requests#requests own-starts own-starts#guests readiness#active
     readiness#changedMs readiness#checking readiness#guests readiness#obstacles readiness#requested

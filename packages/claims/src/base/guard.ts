@@ -1,7 +1,5 @@
 /** What ends a host's guests if neither its agent nor its dead-man can (protocol, step 27). */
 
-import type { DeadManFeed } from "./ready.ts";
-
 /**
  * What a claim or a job states about its host. A number is the timeout of the watchdog device in milliseconds: the host
  * resets no later than that after its lease, or K + W after it if that is longer. Undefined states nothing, and leaves
@@ -19,11 +17,6 @@ export interface FeedPermit {
   /** K + W. */
   readonly allowedMs: number;
   readonly hasGuests: boolean;
-}
-
-export function permitOf({ deadline, endedMs = 0, stopMs, watchdogMs = 0, guests }: DeadManFeed): FeedPermit {
-  const leaseEndMs = Math.max(deadline.bootMs, endedMs);
-  return { leaseEndMs, allowedMs: stopMs + watchdogMs, hasGuests: guests.length > 0 };
 }
 
 /** The dead-man's statement that nothing on its list can execute or write. Times are boot time. */

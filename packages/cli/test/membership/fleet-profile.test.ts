@@ -71,10 +71,8 @@ it.each<[string, AgentSnapshot, number, string]>([
   ["fast", upgraded({ members: observers }), 5, "h1 is an observer"],
   ["fast", upgraded({ claims: { ...base.claims, holds: hold } }), 6, "the fleet is held"],
   ["fast", upgraded({ peers: allIn("down") }), 6, "unreachable: h2, w"],
-  ["standard", upgraded(), 6, "h1 has none; h2 has none; the device of h3 is unknown"],
-  ["standard", withDevices({ h1: fed, h2: fed, h3: { state: "failed" } }), 6, "the device of h3 does not work"],
-  ["standard", withDevices({ h1: fed, h2: fed, h3: { ...fed, timeoutMs: 30_000 } }), 6, "the device of h3 waits 30 s"],
-  ["lan", withDevices({ h1: none, h2: fed, h3: none }, profiles.standard), 6, "h2 has one"],
+  ["standard", withDevices({ h3: { ...fed, timeoutMs: 30_000 } }), 6, "too little time for the watchdog device of h3"],
+  ["lan", withDevices({ h1: fed, h2: fed, h3: none }, profiles.standard), 6, "the watchdog device of h2 ("],
 ])("refuses profile %s (case %#)", async (name, snapshot, exitCode, reason) => {
   agent.setSnapshot(snapshot);
   expect(await berth(`fleet profile ${name}`)).toMatchObject({ exitCode, stderr: expect.stringContaining(reason) });
@@ -83,7 +81,8 @@ it.each<[string, AgentSnapshot, number, string]>([
 
 it.each<[string, AgentSnapshot]>([
   ["standard", withDevices({ h1: fed, h2: fed, h3: fed })],
-  ["standard --ignore-watchdog", upgraded()],
+  ["standard", upgraded()],
+  ["standard --ignore-watchdog", withDevices({ h3: { ...fed, timeoutMs: 30_000 } })],
 ])("requests profile %s and reports a timeout", async (words, snapshot) => {
   agent.setSnapshot(snapshot);
   const result = await berth(`fleet profile ${words} --timeout 0s`);

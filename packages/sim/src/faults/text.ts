@@ -18,6 +18,8 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   outage: (f) => `the whole network is down, for ${seconds(f.forMs)}`,
   "storage-cut": (f, n) =>
     `the guests' storage ${f.probesOnly ? "fails the probes of" : "is unreachable from"} ${n.hosts(f.hosts)}, for ${seconds(f.forMs)}`,
+  "network-reload": (f, n) =>
+    `a reload of the network removes the routing rules of ${n.host(f.host)}, for ${seconds(f.forMs)}`,
   weather: (f) =>
     `degraded network for ${seconds(f.forMs)}: ${percent(f.loss)} lost, ${percent(f.duplicate)} duplicated, ${percent(f.late)} delayed by up to ${seconds(f.lateMs)}`,
   delay: (f, n) =>

@@ -105,6 +105,19 @@ export const guestMutants: readonly Mutant[] = [
     },
     { guard: { ...guardRules, givesVerdict: () => true } },
   ),
+  mutant(
+    {
+      name: "no-watchdog",
+      weakens: "hypervisor processes that cannot be killed, with `watchdog: none`",
+      seeds: 200,
+      generatorOptions: {
+        profile: "lan",
+        timing: "adversarial",
+        kinds: ["unkillable", "partition", "agent-stop", "deaf", "mute"],
+      },
+    },
+    {},
+  ),
 ];
 
 /** A dead-man that sends heartbeats and does nothing else, for the mutant that shows why the dead-man is needed. */
@@ -112,6 +125,7 @@ function inertDeadMan(): DeadManCore {
   let nextWakeMs = 0;
   return {
     frozen: [],
+    holdback: undefined,
     undoneResumes: [],
     step: (_event, now) => {
       nextWakeMs = now.bootMs + 100;

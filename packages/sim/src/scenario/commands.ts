@@ -69,12 +69,6 @@ class Draft {
   #expectations: Expectation[] = [];
   #runMs = 60_000;
 
-  /** A profile that allows no time for a reset stands for hosts with `watchdog: none`. */
-  #defaultGuards(): Record<number, "none"> {
-    const nodes = profiles[this.#profile].watchdogMs > 0 ? 0 : this.#hosts + this.#witnesses + this.#spares;
-    return Object.fromEntries(Array.from({ length: nodes }, (_, node) => [node, "none"]));
-  }
-
   words(line: number, tokens: readonly string[]): Tokens {
     const guestOf = (name: string): number | undefined => {
       const at = this.#guests.findIndex((guest) => guest.name === name);
@@ -161,7 +155,7 @@ class Draft {
     const spec: FleetSpec = {
       seed: this.#seed,
       profile: this.#profile,
-      guards: { ...this.#defaultGuards(), ...this.#guards },
+      guards: this.#guards,
       hasPowerFence: this.#hasPowerFence,
       hosts: this.#hosts,
       witnesses: this.#witnesses,
