@@ -130,7 +130,7 @@ it("starts a stopped dead-man shortly before the lease ends", async () => {
   expect(readFileSync(join(directory, "calls"), "utf8")).toBe("");
   permit(1_900);
   await vi.waitUntil(
-    () => readFileSync(join(directory, "calls"), "utf8").includes("start --no-block dead-man.service"),
+    () => readFileSync(join(directory, "calls"), "utf8").includes("start dead-man.service"),
     patiently,
   );
 });
