@@ -1,6 +1,6 @@
 /** The feeder's unit under a real systemd, with the simulated device. `test/platform/vm` repeats this with softdog. */
 // @module-tag exclusive
-import { existsSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { softdogMs } from "@berth/claims";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from "vitest";
@@ -78,6 +78,14 @@ it.each([
 });
 
 it.each(["true", "systemctl stop berth-agent berth-dead-man"])("powers off without a reset after `%s`", powerCycle);
+
+it("resets the host if both daemons hang", async () => {
+  host().must("systemctl service-watchdogs off; systemctl kill -s STOP berth-agent berth-dead-man");
+  await expect.poll(() => wasReset() && host().isOff, waitOptions).toBe(true);
+  rmSync(join(host().share, "reset"));
+  await machines.powerCut("h1");
+  await machines.powerOn("h1");
+});
 
 it("disarms the device and leaves no unit behind when Berth is removed", async () => {
   const before = guest();

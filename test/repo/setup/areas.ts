@@ -167,7 +167,7 @@ export const areas: Readonly<Record<string, Area>> = {
   package: {
     sources: ["deploy/", "packages/cli/build/", "packages/cli/bin/"],
     suites: ["integration", "package", "ansible", "firewall"],
-    gate: ["test/platform/deploy/{package-lifecycle,shutdown-order}.system.test.ts"],
+    gate: ["test/platform/deploy/{package-lifecycle,shutdown-order,watchdog-unit}.system.test.ts"],
   },
   compatibility: {
     sources: [...inPackages("cli", "records"), ...inAgent("api", "guests", "operations", "commands", "jobs", "status")],
