@@ -7,7 +7,7 @@ import { Lab } from "./lab.ts";
 import type { Machine } from "./machine.ts";
 
 const guests = ["web1", "web2"];
-/** The emulated CPU needs 10 s to restart the dead-man. No profile allows this timeout, which the status reports. */
+/** The timeout of the configured device. `watchdog.system.test.ts` tests the default devices. */
 const watchdogSeconds = 60;
 const minutes = (count: number) => count * 60_000;
 /** Very generous, because the machine is emulated and shares its CPU with other work. */
@@ -52,10 +52,9 @@ describe("a Debian host", { timeout: minutes(60) }, () => {
     await host.must("printf 'watchdog: /dev/watchdog\\nshutdown_timeout: 1\\n' > /etc/berth/conf.d/test.yaml");
     await host.must("berth fleet init --profile wan");
     await executing();
-    const status = await host.must("berth status");
-    expect(status).toContain("watchdog fed");
+    expect(await host.must("berth status")).toContain("watchdog fed");
     // A second of the i6300ESB lasts 1,024 ms.
-    expect(status).toContain(`the watchdog device's timeout is ${watchdogSeconds * 1_024} ms`);
+    expect(await host.must("cat /run/berth/dead-man-heartbeat")).toContain(`"guard":${watchdogSeconds * 1_024}`);
   });
 
   it("runs the hook under libvirt's AppArmor profile: a guest promised down is refused, and an unmanaged one starts", async () => {
