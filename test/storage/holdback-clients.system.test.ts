@@ -136,7 +136,7 @@ describe("NFS", { timeout }, () => {
       await host.run(`
         # Setting a transport's address closes its connection.
         for file in $(grep -lx ${first} /sys/kernel/sunrpc/xprt-switches/*/*/dstaddr); do echo ${first} >$file & done
-        ip rule flush; ip rule add priority 32766 table main
+        ip rule flush; ip rule add priority 32766 table main protocol kernel
         ip link set eth0 down; ip link set eth0 up
         # systemd-networkd has done its work once it has removed an ordinary rule.
         ip rule add priority 100 to 10.78.0.77 unreachable

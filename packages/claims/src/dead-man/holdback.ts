@@ -65,7 +65,7 @@ export class Holdback {
 
   /** The time (boot time) until which the verdict of the last poll may last. */
   get untilMs(): number {
-    return this.#guests.size === 0 ? Number.POSITIVE_INFINITY : Math.min(this.#checkUntilMs, this.#verdictUntilMs);
+    return this.#guests.size === 0 ? Number.POSITIVE_INFINITY : this.#verdictUntilMs;
   }
 
   /** Continues from the state of an earlier dead-man of this boot. No guest counts before the next check. */

@@ -104,7 +104,15 @@ export class DeadManFixture {
       observe: (done) => {
         const { kernelStorage, storagePaths } = this;
         const living = [...this.states].filter(([, state]) => state !== "off");
-        done(living.map(([name, state]) => ({ guest: name, state, process, kernelStorage, ...(storagePaths && { storagePaths }) })));
+        done(
+          living.map(([name, state]) => ({
+            guest: name,
+            state,
+            process,
+            kernelStorage,
+            ...(storagePaths && { storagePaths }),
+          })),
+        );
       },
       suspend: (name, done) =>
         call("suspend", name, () => {

@@ -7,7 +7,10 @@ const nas = { address: "10.0.0.9", port: 2049 };
 const second = { address: "10.0.1.9", port: 2049 };
 const owned = guest("a", { owned: true });
 const responds = { kind: "frozen", storage: "responds", holdsLocks: false } as const;
-const fileOf = (deadlineMs: number, listed: FeedGuest = owned): DeadManFeed => ({ ...feed(deadlineMs, [listed]), inc: 1 });
+const fileOf = (deadlineMs: number, listed: FeedGuest = owned): DeadManFeed => ({
+  ...feed(deadlineMs, [listed]),
+  inc: 1,
+});
 const fenced: DeadManFeed = { ...fileOf(0, guest("a")), isFenced: true };
 
 /** The lease ends at 5 s, while the guest has requests in the kernel. */
@@ -33,7 +36,8 @@ function restarted({ file, machine }: DeadManFixture, atMs: number): DeadManFixt
   return fixture;
 }
 
-const ends = ({ log }: DeadManFixture) => log.filter((line) => /thaw|kill/.test(line)).map((line) => line.split(/ (.*)/)[1]);
+const ends = ({ log }: DeadManFixture) =>
+  log.filter((line) => /thaw|kill/.test(line)).map((line) => line.split(/ (.*)/)[1]);
 
 describe("a guest with writes in the kernel", () => {
   test("counts as stopped before K, by a verdict that lasts only a few polls", () => {
