@@ -23,6 +23,7 @@ export * from "./base/time.ts";
 export type * from "./base/types.ts";
 export { createDeadMan } from "./dead-man/create-dead-man.ts";
 export type { DeadMan } from "./dead-man/dead-man.ts";
+export { permitOf } from "./dead-man/feed-permit.ts";
 export { listPaths } from "./dead-man/holdback.ts";
 export { liveDisksIn } from "./dead-man/live-disks.ts";
 export * from "./dead-man/switch-barriers.ts";

@@ -1,4 +1,13 @@
-import type { BlockOutcome, StoragePath, UnlistedGuest, CallOutcome, DeadManObservation, FrozenState, GuestId, ProcessIdentity } from "@berth/claims";
+import type {
+  BlockOutcome,
+  CallOutcome,
+  DeadManObservation,
+  FrozenState,
+  GuestId,
+  ProcessIdentity,
+  StoragePath,
+  UnlistedGuest,
+} from "@berth/claims";
 
 /** Identifies a guest on a hypervisor's command line. The UUID is empty if unknown. */
 export interface NamedGuest {

@@ -125,7 +125,7 @@ function noFence({ name }: GuestPromise, disks: Disks, agent: Settings, coverage
   const reservations = device !== undefined && isOnScsiUnits(device) ? "`scsi_reservations`, " : "";
   const message =
     `${name} writes to ${describe(found)}: ${risk}, its last writes can land after a failover${cached}; ` +
-    `${useless.join("")}set up ${reservations}a watchdog device, power fencing or \`disk_fence\``;
+    `${useless.join("")}remove \`watchdog: none\`, or set up ${reservations}power fencing or \`disk_fence\``;
   return { index, finding: { severity: "warning", code: "DISK_NO_FENCE", message, disk: found.disk.place } };
 }
 

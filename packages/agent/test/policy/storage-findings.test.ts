@@ -22,7 +22,7 @@ const rbd = "type='network'><source protocol='rbd' name='a/b'/>";
 
 function codes(
   disk: string,
-  { cache = "none", watchdog = "", diskFence = "none", meta = [] as string[], isMember = true } = {},
+  { cache = "none", watchdog = "none", diskFence = "none", meta = [] as string[], isMember = true } = {},
 ) {
   const xml = `<domain><devices><disk ${disk}<driver cache='${cache}'/></disk></devices></domain>`;
   const spec = { xml, position: { file: "p.cf", line: 1, column: 1 } };
@@ -35,7 +35,7 @@ describe("storage findings", () => {
   test("warns if the kernel can deliver late writes, unless there is a watchdog device or disk_fence", () => {
     for (const disk of [file("/nfs4/d"), file("/nfs3/d"), file("/gfs/d"), volume, device("/dev/mapper/lun")]) {
       expect(codes(disk)).toEqual(["warning DISK_NO_FENCE"]);
-      expect(codes(disk, { watchdog: "/dev/watchdog" })).toEqual([]);
+      for (const watchdog of ["", "/dev/watchdog"]) expect(codes(disk, { watchdog })).toEqual([]);
       expect(codes(disk, { diskFence: "wait" })).toEqual([]);
     }
   });
@@ -79,7 +79,12 @@ describe("fence devices", () => {
 
   function check(disk: string, listed: string, self = "h1") {
     const parsed = parseConfigFile("c.yaml", `fencing: { devices: { ${listed} } }`);
-    const agent = { ...defaultAgentConfig(), ...(parsed.ok && { fencing: parsed.agent.fencing }), self };
+    const agent = {
+      ...defaultAgentConfig(),
+      watchdog: "none",
+      ...(parsed.ok && { fencing: parsed.agent.fencing }),
+      self,
+    };
     const xml = `<domain><devices><disk ${disk}</disk></devices></domain>`;
     const promise = guestPromise("db1", { resources: { spec: { xml, position: { file: "p", line: 1, column: 1 } } } });
     const coverage = new FenceCoverage(agent.fencing, self, sanHost);
@@ -130,7 +135,7 @@ describe("a guest without env_spec", () => {
   const disk = (path: string, cache = "none") => `<disk ${file(path)}<driver cache='${cache}'/></disk>`;
   const recorded = (path: string) => () => `<domain><devices>${disk(path)}</devices></domain>`;
   const built = guestPromise("db1", { resources: { diskMb: 16 } });
-  const agent = { ...defaultAgentConfig(), watchdog: "", diskFence: "none" };
+  const agent = { ...defaultAgentConfig(), watchdog: "none", diskFence: "none" };
 
   test.each([
     ["its built disk", built, { volumeDir: "/nfs4" }, "/nfs4/db1.qcow2"],

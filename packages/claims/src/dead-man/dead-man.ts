@@ -19,12 +19,13 @@ import type {
   FrozenGuest,
   FrozenState,
 } from "../base/dead-man-types.ts";
-import { permitOf, type StopVerdict } from "../base/guard.ts";
+import type { StopVerdict } from "../base/guard.ts";
 import type { HoldbackState } from "../base/holdback-types.ts";
 import type { DeadManFeed, FeedGuest, LogEvent } from "../base/ready.ts";
 import { holderRemainingMs, type Now } from "../base/time.ts";
 import type { GuestId, ProcessIdentity } from "../base/types.ts";
 import type { Rules } from "../rules/rules.ts";
+import { permitOf } from "./feed-permit.ts";
 import { type Frozen, frozenStep } from "./frozen-guest.ts";
 import { Holdback } from "./holdback.ts";
 import { forgetStop, lateMs, mustGoDown, newlyWatched, nextStep, severMs, type Watched } from "./watched-guest.ts";

@@ -1,7 +1,6 @@
 /** Builds a host's state machines from the records that the previous agent run left on disk. */
 
 import type { StartEvent } from "../base/events.ts";
-import { permitOf } from "../base/guard.ts";
 import type { HostInit } from "../base/host.ts";
 import { Membership } from "../base/membership.ts";
 import type { Outbox } from "../base/outbox.ts";
@@ -13,6 +12,7 @@ import { Claimant } from "../claimant/claimant.ts";
 import type { ClaimantDependencies } from "../claimant/dependencies.ts";
 import { Pins } from "../claimant/pins.ts";
 import { Collection } from "../collection/collection.ts";
+import { permitOf } from "../dead-man/feed-permit.ts";
 import type { Identity } from "../formats/records.ts";
 import { Gossip } from "../gossip/gossip.ts";
 import { StartupBarrier } from "../gossip/startup-barrier.ts";

@@ -104,8 +104,7 @@ function guardOf(
 ): Pick<HostItem, "guard" | "power_fence"> {
   if (member?.hypervisor === false || member?.role === "observer") return {};
   // @until 0.7.0
-  if (!self && peer !== undefined && peer.features.length > 0 && levelOf(peer.features) < 6)
-    return { guard: "outdated" };
+  if (!self && levelOf(peer?.features ?? []) === 5) return { guard: "outdated" };
   const state = snapshot.watchdogs?.get(host)?.state;
   if (state === "failed") return { guard: "unguarded", ...(snapshot.canPowerOff?.(host) && { power_fence: true }) };
   return state === undefined ? {} : { guard: state === "absent" ? "none" : "watchdog" };
