@@ -30,7 +30,7 @@ const setUp: LabStorageSetUp = async (lab, hosts, berth) => {
       while :; do
         if read -r -N 1 -t 3 -u 3 byte; then last=$byte; elif [ $last != V ]; then : >${resetMarks.get(host.name)}; fi
       done) &
-      ${berth.directory}/deploy/feed-watchdog.sh /run/berth berth-dead-man &`);
+      nice -n -20 ${berth.directory}/deploy/feed-watchdog.sh /run/berth berth-dead-man &`);
   };
   await Promise.all(hosts.map(attach));
   const disk = (name: string) => diskXml("file", `<source file='/mnt/nfs3/${name}.img'/>`);

@@ -231,7 +231,10 @@ export class DeadMan {
       this.#log("alarm", "WATCHDOG_STOPPED", `${stuck} cannot be stopped; the host must reset`);
     this.#isOverdue = pastStop || isToolStuck;
     for (const { guest, hasOrphanedWrites, storagePaths } of this.#watched.values())
-      if (hasOrphanedWrites) this.#holdback.add(guest, storagePaths, this.#feed?.inc);
+      if (hasOrphanedWrites) {
+        const isFrozen = this.#frozen.get(guest.guest)?.isConfirmed === true;
+        this.#holdback.add(guest, isFrozen, storagePaths, this.#feed?.inc);
+      }
     this.#pollHoldback(now);
     this.#unstopped = unstopped + Number(!this.#holdback.allowsVerdict(now.bootMs));
     this.#reviewVerdict(now);

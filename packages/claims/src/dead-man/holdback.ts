@@ -1,5 +1,5 @@
 /**
- * Holds back the writes that frozen or killed guests have left in the kernel's storage clients (protocol, step 28).
+ * Holds back the writes that frozen guests have left in the kernel's storage clients (protocol, step 28).
  * Their paths stay blocked until the same incarnation has a lease again, or else until the host reboots.
  */
 
@@ -84,11 +84,16 @@ export class Holdback {
    * Notes a guest whose writes outlive its process.
    * @param paths undefined if a write can take a route that cannot be blocked
    */
-  add({ guest, owned }: FeedGuest, paths: readonly StoragePath[] | undefined, inc: number | undefined): void {
+  add(
+    { guest, owned }: FeedGuest,
+    isFrozen: boolean,
+    paths: readonly StoragePath[] | undefined,
+    inc: number | undefined,
+  ): void {
     const { lateWrites } = this.#deps.rules;
     const known = this.#guests.get(guest);
     if (known === undefined) {
-      if (paths === undefined || inc === undefined || !lateWrites.holdsBack(owned === true)) return;
+      if (paths === undefined || inc === undefined || !lateWrites.holdsBack(owned === true, isFrozen)) return;
       if (this.#guests.size === 0) this.#inc = inc;
       this.#guests.set(guest, { guest, paths, state: "pending" });
       return;

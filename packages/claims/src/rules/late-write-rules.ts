@@ -1,7 +1,10 @@
 /** The decisions about writes that the dead-man holds back (protocol, step 28). They are part of `rules.ts`. */
 export const lateWriteRules = Object.freeze({
-  /** Only an owner can learn that no other host has run the guest, so any other guest's writes need the reset. */
-  holdsBack: (isOwned: boolean): boolean => isOwned,
+  /**
+   * Only an owner can learn that no other host has run the guest. A killed guest could be released under the next lease
+   * before its writes have been sent, whereas a frozen one waits for them. Any other guest's writes need the reset.
+   */
+  holdsBack: (isOwned: boolean, isFrozen: boolean): boolean => isOwned && isFrozen,
   /** The guest counts as stopped only while a recent check has found all its paths blocked. */
   isHeldBack: (isBlocked: boolean, checkUntilMs: number, nowMs: number): boolean => isBlocked && nowMs < checkUntilMs,
   /** A write may have passed while a path was open, so blocking that path again does not make the guest count. */

@@ -80,13 +80,12 @@ describe("a guest with writes in the kernel", () => {
     expect([fixture.verdict !== undefined, ...fixture.blocked]).toEqual([true, nas.address]);
   });
 
-  test("counts once it has been killed and its process is gone", () => {
-    const fixture = hung(guest("a", { owned: true, onIsolated: { kind: "down" } }));
-    fixture.advance(5_000, 5_700);
-    expect([ends(fixture)[0], fixture.verdict]).toEqual(["kill a", undefined]);
+  test("still counts after something has ended its frozen process", () => {
+    const fixture = held();
+    fixture.frozen = { kind: "gone" };
     fixture.states.set("a", "off");
-    fixture.advance(5_750, 5_900);
-    expect(fixture.verdict?.untilMs).toBe(6_400);
+    fixture.advance(6_050, 8_000);
+    expect(fixture.verdict?.untilMs).toBe(8_500);
   });
 
   test.each([
@@ -98,16 +97,19 @@ describe("a guest with writes in the kernel", () => {
     expect(fixture.verdict).toBeUndefined();
   });
 
-  test("is held back only if this host owns it, because another host may already run it", () => {
-    const counts = (rules: Partial<Rules>) => {
-      const fixture = hung(guest("a"), rules);
-      fixture.advance(5_000, 5_700);
-      fixture.states.set("a", "off");
-      fixture.advance(5_750, 6_000);
-      return fixture.verdict !== undefined;
+  test.each<[string, (fixture: DeadManFixture) => void]>([
+    ["this host no longer owns it", (fixture) => Object.assign(fixture, { file: fileOf(5_000, guest("a")) })],
+    ["it had to be killed", (fixture) => Object.assign(fixture, { frozen: { kind: "executing" } })],
+  ])("is not held back if %s, unless that rule is weakened", (_, change) => {
+    const isBlocked = (rules: Partial<Rules>) => {
+      const fixture = hung(owned, rules);
+      fixture.advance(5_000, 5_500);
+      change(fixture);
+      fixture.advance(5_550, 6_000);
+      return fixture.blocked.size > 0;
     };
-    expect(counts({})).toBe(false);
-    expect(counts({ lateWrites: { ...productionRules.lateWrites, holdsBack: () => true } })).toBe(true);
+    expect(isBlocked({})).toBe(false);
+    expect(isBlocked({ lateWrites: { ...productionRules.lateWrites, holdsBack: () => true } })).toBe(true);
   });
 
   test("does not count while the checks hang, and counts again after one has found the block", () => {
