@@ -2,7 +2,7 @@ import { describe, expect, it, vi } from "vitest";
 import { Fleet } from "../../support/fleet/fleet.ts";
 import { launcher } from "../../support/fleet/fleet-host.ts";
 import { guestsOn, Incident } from "../../support/fleet/incident.ts";
-import { presentOn } from "../../support/fleet/run-record.ts";
+import { executingOn, presentOn, type RunRecord } from "../../support/fleet/run-record.ts";
 
 // All hosts share two CPUs. An incident takes seconds, but can take minutes on a busy machine or if something is wrong.
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
@@ -26,6 +26,8 @@ describe("with the default profile", () => {
     const incident = await Incident.begin(fleet, `agent and dead-man of ${owner.name} SIGSTOP`);
     for (const daemon of ["dead-man", "agent"] as const) owner.daemon(daemon).signal("SIGSTOP");
     incident.fault();
+    const hasMoved = (record: RunRecord) => executingOn(record, "roam").some((host) => host !== owner.name);
+    await fleet.until("roam runs elsewhere", hasMoved, { withinMs: 60_000 });
     expect(await incident.finish({ ended: ["roam"] })).toMatchObject({ overlapMs: 0 });
     expect(() => owner.libvirtd).toThrow();
   });
@@ -43,7 +45,7 @@ describe("with the default profile", () => {
     await expect.poll(() => berth("explain", "guest/roam"), { timeout: 60_000 }).toContain("it has no watchdog device");
     expect(presentOn(await fleet.recorder.look(), "roam")).toEqual([owner.name]);
     await owner.powerCut();
-    await berth("confirm-dead", owner.name, "--yes");
+    await berth("confirm-dead", owner.name, "--i-have-fenced", owner.name);
     expect(await incident.finish({ ended: ["roam"] })).toMatchObject({ overlapMs: 0 });
   });
 });
