@@ -14,7 +14,8 @@ export function withGuards(spec: FleetSpec, window: { times: FaultTimes; fromMs:
   const isLasting =
     spec.last !== undefined || spec.faults.some((fault) => "forMs" in fault && fault.forMs === forEverMs);
   const hasPowerFence = random.chance(0.1);
-  const mayBeUnguarded = !has("clone", "wipe-disk", "replace-voter", "reset-quorum") && (hasPowerFence || !isLasting);
+  const mayBeUnguarded =
+    !has("clone", "wipe-disk", "replace-voter", "reset-quorum") && (!isLasting || (hasPowerFence && !has("job")));
   const choices = [3_000, 3_000, 5_000, 12_000, ...(mayBeUnguarded ? (["unguarded", "unguarded"] as const) : [])];
   const differs = random.chance(0.4);
   const nodes = [...Array(nodeCount(spec)).keys()];

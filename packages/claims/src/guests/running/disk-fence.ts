@@ -88,6 +88,7 @@ export function onDiskFenced(
   const { host } = action;
   const hosts = (ownedClaim(g)?.run ?? noRun).unfenced;
   if (outcome === "done") {
+    if (action.needsPowerOff) confirmOff(context, host, action.inc);
     setUnfenced(
       context,
       g,
