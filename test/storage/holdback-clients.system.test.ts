@@ -49,7 +49,8 @@ class Writer {
       while read -r letter <&4; do
         head -c 4096 /dev/zero | tr '\\0' $letter >block
         for fd in ${descriptors.join(" ")}; do
-          (dd if=block of=/dev/fd/$fd bs=4096 oflag=direct conv=notrunc status=none && r=ok || r=failed; echo $r >>$letter) &
+          (dd if=block of=/dev/fd/$fd bs=4096 oflag=direct conv=notrunc status=none && echo ok ||
+            echo failed) >>$letter &
         done
       done) </dev/null &>log &
       until [ -e open ]; do sleep 0.1; done; echo $!`);

@@ -66,7 +66,7 @@ export class DeadMan {
     this.#holdback = new Holdback({
       rules: deps.rules,
       act: (action) => this.#actions.push(action),
-      log: (...event) => this.#log(...event),
+      log: (event) => this.#logEvents.push(event),
     });
   }
 

@@ -24,7 +24,7 @@ const surveyMs = 500;
 export interface HoldbackDependencies {
   readonly rules: Rules;
   readonly act: (action: DeadManAction) => void;
-  readonly log: (level: LogEvent["level"], code: string, text: string, guest?: GuestId) => void;
+  readonly log: (event: LogEvent) => void;
 }
 
 export class Holdback {
@@ -115,7 +115,7 @@ export class Holdback {
     return this.#deps.rules.lateWrites.isHeldBack(held.state === "held", this.#checkUntilMs, nowMs);
   }
 
-  /** Whether the host may go without a reset, as far as these writes are concerned. Listed or not, each guest counts. */
+  /** Whether these writes let the host go without a reset. That includes those of guests that have left the list. */
   allowsVerdict(nowMs: number): boolean {
     return !this.#mustReset() && [...this.#guests.keys()].every((guest) => this.isHeldBack(guest, nowMs));
   }
@@ -129,7 +129,7 @@ export class Holdback {
     }
     if (this.#bystanders.size > 0 || this.#guests.size > 0) this.#survey(feed, isLeased, nowMs);
     if (this.#mustReset() && !this.#isResetLogged)
-      this.#deps.log("alarm", "WATCHDOG_STOPPED", "this host was fenced with writes held back; the host must reset");
+      this.#log("alarm", "WATCHDOG_STOPPED", "this host was fenced with writes held back; the host must reset");
     this.#isResetLogged = this.#mustReset();
   }
 
@@ -147,7 +147,7 @@ export class Holdback {
     if (!this.#freezing.delete(guest)) return false;
     if (process === undefined) return true;
     this.#bystanders.set(guest, process);
-    this.#deps.log("warning", "FROZEN", `${guest}: frozen, because the paths to its storage are blocked`, guest);
+    this.#log("warning", "FROZEN", `${guest}: frozen, because the paths to its storage are blocked`, guest);
     return true;
   }
 
@@ -186,14 +186,14 @@ export class Holdback {
     const { guest, paths } = held;
     this.#guests.set(guest, { ...held, state: "held" });
     const text = `${guest}: its writes in flight are held back by blocking ${listPaths(paths)}`;
-    this.#deps.log("warning", "WRITES_HELD_BACK", text, guest);
+    this.#log("warning", "WRITES_HELD_BACK", text, guest);
   }
 
   #leak(held: HeldGuest, why: string): void {
     const { guest } = held;
     if (held.state === "leaked") return;
     this.#guests.set(guest, { ...held, state: "leaked" });
-    this.#deps.log("alarm", "HOLDBACK_FAILED", `${guest}: a late write may have been sent, because ${why}`, guest);
+    this.#log("alarm", "HOLDBACK_FAILED", `${guest}: a late write may have been sent, because ${why}`, guest);
   }
 
   /** The guests become pending first, because the lease may end again before the removal is complete. */
@@ -213,11 +213,11 @@ export class Holdback {
     this.#unlisted = undefined;
     this.#isFenced = false;
     this.#nextSurveyMs = 0;
-    this.#deps.log("info", "WRITES_RELEASED", "the paths to the storage are open again, because the lease is back");
+    this.#log("info", "WRITES_RELEASED", "the paths to the storage are open again, because the lease is back");
   }
 
   #report(problem: string | undefined): void {
-    if (problem !== undefined && problem !== this.#problem) this.#deps.log("alarm", "HOLDBACK_FAILED", problem);
+    if (problem !== undefined && problem !== this.#problem) this.#log("alarm", "HOLDBACK_FAILED", problem);
     this.#problem = problem;
   }
 
@@ -247,7 +247,7 @@ export class Holdback {
     if (process === undefined) return;
     this.#bystanders.delete(guest);
     this.#deps.act({ kind: "thaw", guest, process });
-    this.#deps.log("info", "THAWED", `${guest}: thawed, because the paths to its storage are open`, guest);
+    this.#log("info", "THAWED", `${guest}: thawed, because the paths to its storage are open`, guest);
   }
 
   #mustReset(): boolean {
@@ -262,6 +262,10 @@ export class Holdback {
   #usesBlockedPath({ paths }: UnlistedGuest): boolean {
     const blocked = this.#paths();
     return paths.some(({ address, port }) => blocked.some((each) => each.address === address && each.port === port));
+  }
+
+  #log(level: LogEvent["level"], code: string, text: string, guest?: GuestId): void {
+    this.#deps.log({ level, code, text, ...(guest !== undefined && { guest }) });
   }
 
   #paths(): readonly StoragePath[] {
