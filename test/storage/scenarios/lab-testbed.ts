@@ -11,8 +11,6 @@ import { guestDirectory, type Host, WritingGuest } from "./writing-guest.ts";
 export interface LabStorage {
   /** The guest's `<disk>`, of at least 8 MiB. */
   readonly disk: string;
-  /** The `<disk>` of a host's pinned guest. @default that guest is idle */
-  readonly pinnedDisk?: (host: Host) => string;
   /** Additional lines for each host's `config.yaml`. */
   readonly config?: readonly string[];
   /** Additional lines for the agent's unit. */
@@ -55,7 +53,7 @@ export async function startLabTestbed(
   await Promise.all([fleet.startLibvirt(h1), fleet.startLibvirt(h2)]);
   const storage = await setUp(lab, [h1, h2], fleet.berth);
   const config = [...commonConfig, ...(storage.config ?? [])];
-  const policy = guest.policy(storage.disk, options.hasPins ? (host) => storage.pinnedDisk?.(host) : undefined);
+  const policy = guest.policy(storage.disk, options.hasPins ? () => undefined : undefined);
   const startBerth = async (host: Host) => {
     await machines[host].run(`ln -s ${guest.directoryOf(host)} ${guestDirectory}`);
     await fleet.startBerth(machines[host], { policy, config, dropIn: storage.dropIn });
@@ -66,7 +64,7 @@ export async function startLabTestbed(
   return {
     guest,
     profile,
-    ...(options.hasPins && { pinned: storage.pinnedDisk ? "writes" : "idles" }),
+    ...(options.hasPins && { pinned: "idles" }),
     command: fleet.berth.command,
     socketOf: (host) => fleet.socketOf(host),
     sh: (host, script) => machines[host].run(script, { timeoutMs: 300_000 }),

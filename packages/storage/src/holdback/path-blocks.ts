@@ -44,7 +44,7 @@ export async function blockPaths(paths: readonly StoragePath[], isNew: boolean):
     ]);
     // Packets that wait for the address of their next hop have passed routing, and would be sent once it answers.
     await ip([], ["neighbor flush nud incomplete"]);
-    // Before Linux 6.8 and its backports, a new rule leaves the cached route of an IPv6 connection in use.
+    // On older kernels a new rule may leave the cached route of an IPv6 connection in use.
     for (const { address, port } of missing.filter((path) => isIP(path.address) === 6))
       await destroyConnectionsAt("remote", `[${address}]:${port}`);
     const after = await readBlocks(paths);
