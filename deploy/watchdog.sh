@@ -340,10 +340,11 @@ is_container() { systemd-detect-virt --quiet --container; }
 case ${1:-} in
   choose)
     if is_container; then echo "A container can have no watchdog device of the kernel."; exit 0; fi
-    [ -n "$(configured_device)" ] || choose_default
+    [ -n "$(configured_device)" ] || [ -p $link ] || choose_default
     ;;
   start)
-    if is_container || is_guarding; then exit 0; fi
+    # A named pipe in the link's place is a simulated device.
+    if is_container || [ -p $link ] || is_guarding; then exit 0; fi
     case $(configured_device) in
       '') if runs_guests; then is_default=yes && prepare_recorded; fi ;;
       /*) disarm_after_upgrade "$(configured_device)" ;;
