@@ -3,7 +3,7 @@
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { softdogMs } from "@berth/claims";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
 import { packageOf, releases } from "../../support/released-checkout.ts";
 import { Lab } from "./lab.ts";
 import type { Machine } from "./machine.ts";
@@ -108,7 +108,7 @@ describe.each(["bookworm", "trixie"] as const)("a host with Debian %s", { timeou
   beforeEach(({ onTestFailed }) => {
     eventCount = host.events.length;
     onTestFailed(async () => {
-      await host.booted(60_000);
+      await host.booted(patience.timeout);
       console.log(host.console.slice(-1_000), (await host.run("berth status; journalctl -n 80 -u 'berth-*'")).out);
     });
   });
@@ -130,7 +130,7 @@ describe.each(["bookworm", "trixie"] as const)("a host with Debian %s", { timeou
     beforeAll(async () => {
       if (earlier === "") return;
       await host.must("/usr/lib/berth/current/deploy/watchdog.sh install && systemctl restart berth-dead-man");
-      await expect.poll(armed, patience).toBe(earlier);
+      await vi.waitFor(async () => expect(await armed()).toBe(earlier), patience);
     }, 1_800_000);
 
     it("survives upgrades whose dead-man or agent fails", async () => {
