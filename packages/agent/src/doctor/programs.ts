@@ -34,7 +34,7 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   "util-linux": essential("blkdiscard blockdev chrt dmesg flock setpriv wdctl"),
   passwd: { programs: "groupadd", relation: "Depends" },
   attr: { programs: "setfattr", relation: "Recommends", neededBy: "guests" },
-  iproute2: { programs: "ss", relation: "Recommends", neededBy: "guests" },
+  iproute2: { programs: "ip ss", relation: "Recommends", neededBy: "guests" },
   "libvirt-clients": { programs: "virsh", relation: "Recommends", neededBy: "guests" },
   mount: { programs: "mount umount", relation: "Recommends", neededBy: "guests" },
   "qemu-utils": { programs: "qemu-img qemu-io qemu-nbd", relation: "Recommends", neededBy: "guests" },
