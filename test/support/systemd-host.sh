@@ -51,7 +51,7 @@ if [ ! -e /.installed ]; then
   # The pipe takes the place of the link to softdog, so Berth uses it by default. Release 0.5.0 ignores it.
   printf "%s\n" "[Unit]" "DefaultDependencies=no" "Before=sysinit.target" "IgnoreOnIsolate=yes" "[Service]" "Nice=-20" \
     "RuntimeDirectory=berth-watchdog" "ExecStartPre=mkfifo -m 600 /run/berth-watchdog/device" \
-    "ExecStart=/usr/local/lib/simulated-watchdog.sh /run/berth-watchdog/device systemctl poweroff -ff --no-sync" \
+    "ExecStart=/usr/local/lib/simulated-watchdog.sh /run/berth-watchdog/device systemctl poweroff -ff" \
     > /etc/systemd/system/simulated-watchdog.service
   mkdir -p /etc/systemd/system/sysinit.target.wants
   ln -s ../simulated-watchdog.service /etc/systemd/system/sysinit.target.wants/
