@@ -66,6 +66,7 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     arrivals#last guest-networks#withAgent
     attempt#proposals attempt#toAccept attempt#toPrepare claimant#attemptByRegister claimant#conflicts
     claimant#failures confirmations#contested context#awaitedHosts context#moving dead-man#frozen dead-man#watched
+    holdback#bystanders holdback#freezing holdback#guests
     dead-man-runner#guests dead-man-runner#processes dead-man.log departures#inProgress departures#manual
     backup-scheduler#firstSeenMs disk-exports#abandoned disk-exports#backups disk-exports#open exports
     direct-streams disk-access#reviews disk-access#warnings disk-keeper#releaseAfterMs fleet-details#entries
