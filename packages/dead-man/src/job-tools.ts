@@ -7,6 +7,7 @@ import { join } from "node:path";
 import type { ProcessIdentity } from "@berth/claims";
 import { processScope, statusFields } from "./agent-on-duty.ts";
 import { readTmpfsFile, replaceTmpfsFile } from "./tmpfs-file.ts";
+import { withdrawVerdict } from "./watchdog/feeder-files.ts";
 
 /** The identity is that of the group's leader. */
 export interface JobTool extends ProcessIdentity {
@@ -27,18 +28,27 @@ function toolsPath(runDir: string): string {
 
 /** Kills all listed tools, and returns those that had not ended yet. */
 export function killJobTools(runDir: string): readonly JobTool[] {
+  return listedTools(runDir).filter((tool) => signalGroup(tool, "SIGKILL"));
+}
+
+export function hasJobTools(runDir: string): boolean {
+  return listedTools(runDir).some((tool) => signalGroup(tool, 0));
+}
+
+function listedTools(runDir: string): readonly JobTool[] {
   const path = toolsPath(runDir);
   const file = existsSync(path) ? (readTmpfsFile(path) as ToolsFile | undefined) : undefined;
-  const tools = file?.version === 1 && file.scope === processScope() ? file.tools : [];
-  return tools.filter((tool) => signalGroup(tool, "SIGKILL"));
+  return file?.version === 1 && file.scope === processScope() ? file.tools : [];
 }
 
 /** The agent's side of the list. It begins by killing what its predecessor has left. */
 export class JobToolList {
+  readonly #runDir: string;
   readonly #path: string;
   #tools: readonly JobTool[];
 
   constructor(runDir: string) {
+    this.#runDir = runDir;
     this.#path = toolsPath(runDir);
     this.#tools = killJobTools(runDir);
   }
@@ -47,6 +57,8 @@ export class JobToolList {
   add(pid: number, job: string, isShared: boolean): () => void {
     const tool = { pid, startTicks: startTicksOf(pid) ?? 0, job, isShared };
     this.#write([...this.#tools, tool]);
+    // A dead-man that has exited may have given its verdict for the rest of this lease.
+    withdrawVerdict(this.#runDir);
     return () => {
       signalGroup(tool, "SIGKILL");
       this.#dropEnded();

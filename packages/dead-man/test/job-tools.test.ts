@@ -5,8 +5,9 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { testDirectory } from "../../../test/support/test-directory.ts";
 import { processScope } from "../src/agent-on-duty.ts";
-import { JobToolList, killJobTools } from "../src/job-tools.ts";
+import { hasJobTools, JobToolList, killJobTools } from "../src/job-tools.ts";
 import { replaceTmpfsFile } from "../src/tmpfs-file.ts";
+import { FeederFiles } from "../src/watchdog/feeder-files.ts";
 
 /** Starts a shell in a process group of its own, with a child. */
 async function startGroup() {
@@ -24,6 +25,15 @@ test("another process finds a listed tool, and kills it with its children", asyn
   new JobToolList(runDir).add(group.pid, "a", true);
   killJobTools(runDir);
   await expect.poll(group.running).toBe(0);
+});
+
+test("a new tool withdraws the verdict that a dead-man has left, and counts until it has ended", async () => {
+  const [runDir, group] = [testDirectory(), await startGroup()];
+  new FeederFiles(runDir, "boot").writeVerdict({ coversMs: 1, untilMs: 2 });
+  const end = new JobToolList(runDir).add(group.pid, "a", true);
+  expect([existsSync(join(runDir, "watchdog-verdict")), hasJobTools(runDir)]).toEqual([false, true]);
+  end();
+  await expect.poll(() => hasJobTools(runDir)).toBe(false);
 });
 
 test("the next agent kills what its predecessor has left", async () => {

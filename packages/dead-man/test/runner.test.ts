@@ -39,6 +39,7 @@ test("the dead-man remembers a guest's process until the guest leaves the feed",
       guard: { publish: () => {}, report: () => ({ watchdog: "absent" }) },
       readFeed: () => ({ ...expired, guests }),
       killTools: () => false,
+      hasTools: () => false,
       writeHeartbeat: () => {},
       log: () => {},
     },
@@ -77,6 +78,7 @@ test("the dead-man seldom repeats its heartbeat, but obeys and reports a shorten
       guard: { publish: () => {}, report: () => ({ watchdog: "absent" }) },
       readFeed: () => ({ bootId: "b1", killMs: 500, stopMs: 1_000, pollMs: 100, deadline, guests }),
       killTools: () => false,
+      hasTools: () => false,
       writeHeartbeat: (heartbeat) => void expired.push(heartbeat.expired),
       log: () => {},
     },
@@ -86,4 +88,25 @@ test("the dead-man seldom repeats its heartbeat, but obeys and reports a shorten
   deadline = after(0);
   await vi.advanceTimersByTimeAsync(100);
   expect([suspend.mock.calls.length, expired]).toEqual([1, [false, false, false, true]]);
+});
+
+test.each([false, true])("a dead-man that exits leaves a verdict unless a job has a tool (%s)", async (hasTools) => {
+  const deadline = { bootMs: 60_000, monoMs: 60_000 };
+  const verdicts: unknown[] = [];
+  const runner = new DeadManRunner(
+    {
+      machine: createDeadMan(),
+      clock: { now: () => ({ bootMs: 1, monoMs: 1 }) },
+      driver: { degraded: [], poll: async () => [], recordStorage() {}, close() {} } as unknown as FenceDriver,
+      guard: { publish: (verdict) => verdicts.push(verdict?.coversMs), report: () => ({ watchdog: "fed" }) },
+      readFeed: () => ({ bootId: "b1", killMs: 500, stopMs: 1_000, pollMs: 100, deadline, guests: [] }),
+      killTools: () => false,
+      hasTools: () => hasTools,
+      writeHeartbeat: () => {},
+      log: () => {},
+    },
+    { bootId: "b1", guests: [], withoutDisks: [], frozen: [], degraded: [] },
+  );
+  await runner.stop();
+  expect(verdicts.at(-1)).toBe(hasTools ? undefined : 60_000);
 });

@@ -5,7 +5,7 @@ import { type Diagnostic, type GuestPromise, isManagedType } from "@berth/model"
 import { parseMetaTag } from "@berth/policy";
 import type { GuestRule } from "@berth/runtime/config/agent-config";
 import { diskFenceOf } from "@berth/runtime/config/disk-fence";
-import type { FencingConfig } from "@berth/runtime/config/fencing";
+import { type FencingConfig, poweredHosts } from "@berth/runtime/config/fencing";
 import { parseOnIsolated } from "@berth/runtime/config/on-isolated";
 import { isolatedNetworks, withNetworkAffinity } from "./isolated-networks.ts";
 import { placementKey } from "./placement-key.ts";
@@ -56,7 +56,7 @@ export function promisedGuests(
   const placements = promisedPlacements({ promises, guarded });
   const isolated = isolatedNetworks([...promises, ...guarded]);
   const fence = (rules.fencing?.devices.length ?? 0) > 0 ? "command" : diskFenceOf(rules.diskFence);
-  const hasPowerFence = rules.fencing?.devices.some(({ cuts }) => cuts === "power");
+  const powerFenced = poweredHosts(rules.fencing);
   const timeout = rules.shutdownTimeoutMs !== undefined && { shutdownMs: rules.shutdownTimeoutMs };
   for (const promise of promises) {
     if (promise.kind !== "guest" || promise.action.policy !== "fix") continue;
@@ -69,7 +69,7 @@ export function promisedGuests(
       ...withNetworkAffinity({ ...guest, ...placements.get(promise) }, promise, isolated, resources.recordedXml),
       ...timeout,
       ...(diskFence !== undefined && { diskFence }),
-      ...(diskFence !== undefined && hasPowerFence && { hasPowerFence }),
+      ...(diskFence !== undefined && powerFenced.length > 0 && { powerFenced }),
       ...(rule.mode === "quorum" && resources.acquiresDisks === true && { acquiresDisks: true }),
     });
   }

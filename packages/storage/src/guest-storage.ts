@@ -58,7 +58,8 @@ export class GuestStorage {
     const clients = refreshUse(known.clients);
     // A device can be unreadable for a moment, so only the paths are remembered.
     this.#recorded.set(guest, { ...known, clients: { ...known.clients, paths: clients.paths } });
-    return clients.isComplete ? clients.paths : undefined;
+    // A process that has already closed its disks shows no path, although its writes had one.
+    return clients.isComplete && clients.paths.length > 0 ? clients.paths : undefined;
   }
 
   isRemote(guest: GuestId, process: ProcessIdentity): boolean {

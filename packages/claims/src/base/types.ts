@@ -186,8 +186,8 @@ export interface PromisedGuest {
    * @default no disk fencing
    */
   readonly diskFence?: "command" | "confirmed";
-  /** A fence device can switch hosts off, so the guest may leave an unguarded owner without an operator. */
-  readonly hasPowerFence?: true;
+  /** The hosts that a fence device can switch off. The guest may leave those without an operator, even if unguarded. */
+  readonly powerFenced?: readonly HostId[];
   /** The guest runs outside the fleet's hosts, so no reset stops it. */
   readonly isRemote?: true;
   /** The hypervisor cannot start the guest paused. */

@@ -201,7 +201,10 @@ export class DeadMan {
     for (const guest of this.#listed()) {
       const known = before.get(guest.guest) ?? newlyWatched(guest, this.#sinceMs(before.size === 0, now));
       // The dead-man's last observation overrides the file, because an operator may have started another process.
-      this.#watched.set(guest.guest, { ...known, guest, process: known.process ?? guest.process });
+      const process = known.process ?? guest.process;
+      // A restarted dead-man must repeat the suspend before it knows that a guest is stopped, and needs time for that.
+      const unstoppedMs = Math.max(known.unstoppedMs, this.#startedMs);
+      this.#watched.set(guest.guest, { ...known, guest, process, unstoppedMs });
     }
   }
 

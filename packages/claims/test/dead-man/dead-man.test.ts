@@ -227,3 +227,14 @@ test("a manual resume that the dead-man undoes is reported until shortly after t
   fixture.advance(23_050, 25_000);
   expect(fixture.machine.undoneResumes).toEqual([]);
 });
+
+test("a dead-man that starts long after the deadline gives a suspend the usual time", () => {
+  const fixture = new DeadManFixture(feed(5_000, []), 60_000);
+  fixture.hanging.add("suspend");
+  fixture.file = feed(5_000, [guest("a", { owned: true })]);
+  fixture.states.set("a", "paused");
+  fixture.advance(60_050, 60_200);
+  fixture.release();
+  expect(fixture.advance(60_250, 70_000)).toBe(true);
+  expect(fixture.log).toEqual(["60050 suspend a", "60200 let-go a"]);
+});

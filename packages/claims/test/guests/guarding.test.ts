@@ -89,6 +89,17 @@ test("another name does not take the disk of an unguarded host's guest", () => {
   expect(copies()).toHaveLength(1);
 });
 
+test("an unguarded host keeps its guest and its memory if the power fence lists only other hosts", () => {
+  const { fleet, h1, runsOn } = site("unguarded", true, { diskFence: "command", powerFenced: ["h2", "h3"] });
+  h1.actions.length = 0;
+  h1.isPartitioned = true;
+  fleet.advance(20_000);
+  h1.isPartitioned = false;
+  fleet.advance(10_000);
+  expect(runsOn()).toEqual(["h1"]);
+  expect(h1.actions).not.toContain("start-paused g");
+});
+
 test("the manager of a cloud guest fails over from an unguarded host", () => {
   expect(site("unguarded", true, { isRemote: true }).failoverMs()).toBeLessThan(10_000);
 });

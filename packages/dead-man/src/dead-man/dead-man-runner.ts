@@ -36,6 +36,7 @@ export interface RunnerDependencies {
   readonly readFeed: () => DeadManFeed | undefined;
   /** See `DeadManPorts.killTools`. */
   readonly killTools: () => boolean;
+  readonly hasTools: () => boolean;
   readonly writeHeartbeat: (heartbeat: DeadManHeartbeat) => void;
   readonly log: (note: LogEvent) => void;
 }
@@ -106,8 +107,9 @@ export class DeadManRunner {
   }
 
   /**
-   * Stops polling. If no listed guest has a process, the verdict covers the rest of the lease, because no guest starts
-   * without a dead-man. That is the case at the end of a host's shutdown, which an armed device would cut short.
+   * Stops polling. If no listed guest or tool has a process, the verdict covers the rest of the lease, because no guest
+   * starts without a dead-man. That is the case at the end of a host's shutdown, which an armed device would
+   * cut short.
    */
   async stop(): Promise<void> {
     clearTimeout(this.#timer);
@@ -118,9 +120,11 @@ export class DeadManRunner {
     const running = (await driver.poll(this.#guests())).filter(({ state }) => state !== "off");
     const [feed, now] = [this.#readFeed(), clock.now()];
     const coversMs = Math.max(now.bootMs, feed?.deadline.bootMs ?? 0);
-    if (running.length === 0 && holderRemainingMs(feed?.deadline ?? now, now) > 0)
+    if (running.length === 0 && holderRemainingMs(feed?.deadline ?? now, now) > 0) {
       guard.publish({ coversMs, untilMs: Number.POSITIVE_INFINITY }, this.#feed, now);
-    else if (running.length > 0 && guard.report(now).isArmed)
+      // The agent lists a tool before it withdraws a verdict, so this order misses none.
+      if (this.#deps.hasTools()) guard.publish(undefined, this.#feed, now);
+    } else if (running.length > 0 && guard.report(now).isArmed)
       log({
         level: "info",
         code: "WATCHDOG_ARMED",

@@ -11,7 +11,7 @@ import { journalPrefix } from "@berth/runtime/process/journal-priority";
 import { ServiceNotifier } from "@berth/runtime/process/service-notifier";
 import type { DeadManHeartbeat } from "../dead-man-link.ts";
 import { deadManPaths, readExtendedFeed } from "../file-link.ts";
-import { killJobTools } from "../job-tools.ts";
+import { hasJobTools, killJobTools } from "../job-tools.ts";
 import { ownedGuestsPath, readOwnedGuests } from "../owned-guests.ts";
 import { changeBarrier } from "../switches/barrier-files.ts";
 import { SwitchWatcher } from "../switches/switch-watcher.ts";
@@ -70,6 +70,7 @@ export async function runDeadMan(settings: DeadManSettings, problems: readonly s
       guard: openGuard(settings.runDir, bootId, settings.watchdog),
       readFeed: () => readExtendedFeed(paths),
       killTools: () => killJobTools(settings.runDir).some(({ isShared }) => isShared),
+      hasTools: () => hasJobTools(settings.runDir),
       writeHeartbeat: heartbeatWriter(paths.heartbeat, log),
       log,
     },

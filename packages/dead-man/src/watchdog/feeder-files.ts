@@ -1,4 +1,5 @@
 /** The files of `deploy/feed-watchdog.sh` (docs/formats.md). They are plain text, because a shell reads them. */
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { ExtendedLease, FeedPermit, StopVerdict } from "@berth/claims";
 import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
@@ -22,6 +23,10 @@ export interface FeederState {
   readonly state: "idle" | "fed" | "stopped" | "failed";
   /** The indices of the devices that cannot be fed. */
   readonly failed: readonly number[];
+}
+
+export function withdrawVerdict(runDir: string): void {
+  rmSync(join(runDir, "watchdog-verdict"), { force: true });
 }
 
 export class FeederFiles {

@@ -19,3 +19,9 @@ export interface FencingConfig {
   /** Device names. Levels are tried in order; a level succeeds when all its devices for the host succeed. */
   readonly levels: readonly (readonly string[])[];
 }
+
+/** Returns the hosts that a device of some level can switch off. */
+export function poweredHosts({ devices = [], levels = [] }: Partial<FencingConfig> = {}): readonly string[] {
+  const used = devices.filter(({ name, cuts }) => cuts === "power" && levels.some((level) => level.includes(name)));
+  return [...new Set(used.flatMap(({ hosts }) => Object.keys(hosts)))];
+}

@@ -1,6 +1,6 @@
 import type { FleetHost, PromisedGuest } from "@berth/claims";
 import type { DesiredGuest } from "./fleet.ts";
-import { type FleetSpec, nodeName } from "./fleet-spec.ts";
+import { type FleetSpec, nodeCount, nodeName } from "./fleet-spec.ts";
 import { uuidOf } from "./guest-uuid.ts";
 
 export interface PolicyReader {
@@ -43,7 +43,11 @@ export function promisedGuests(
       eligible: holds && reader.isHypervisor,
       ...(guest.guarded === true && !holds && { guarded: true }),
       ...(guest.fencesDisk === true && { diskFence: "command" }),
-      ...(spec.hasPowerFence === true && mode === "quorum" && { diskFence: "command", hasPowerFence: true }),
+      ...(spec.hasPowerFence === true &&
+        mode === "quorum" && {
+          diskFence: "command",
+          powerFenced: Array.from({ length: nodeCount(spec) }, (_, node) => nodeName(spec, node)),
+        }),
       ...(guest.replicas !== undefined && { acquiresDisks: true }),
       memoryKib: guest.memoryMib * 1024,
       ...guest.promise,

@@ -3,7 +3,7 @@ import { fencedDisks } from "@berth/host-policy/fenced-disks";
 import { describeProtection } from "@berth/host-policy/write-protection";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { diskFenceOf } from "@berth/runtime/config/disk-fence";
-import type { FencingConfig } from "@berth/runtime/config/fencing";
+import { type FencingConfig, poweredHosts } from "@berth/runtime/config/fencing";
 import {
   diskFenceMs,
   diskHost,
@@ -78,7 +78,7 @@ export class DiskFencing implements Service {
   }
 
   canPowerOff(host: HostId): boolean {
-    return this.#config.devices.some(({ cuts, hosts }) => cuts === "power" && Object.hasOwn(hosts, host));
+    return poweredHosts(this.#config).includes(host);
   }
 
   describe(guest: GuestId): readonly string[] {

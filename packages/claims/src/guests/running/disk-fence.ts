@@ -23,7 +23,7 @@ export function fenceDisks(context: ControllerContext, g: GuestState, promise: P
   const next = remaining.find(({ needsPowerOff }) => needsPowerOff || promise.diskFence !== undefined);
   if (next === undefined || context.rules.startsUnfenced(remaining.length)) return false;
   const { host } = next;
-  if (next.needsPowerOff ? promise.hasPowerFence : promise.diskFence === "command") {
+  if (next.needsPowerOff ? promise.powerFenced?.includes(host) : promise.diskFence === "command") {
     setPhase(g, "starting", `fencing ${host} from its disks (disk_fence)`);
     beginAction(
       context,
@@ -49,8 +49,9 @@ export function unguardedText(host: HostId): string {
 
 /** Whether the start of an owned guest waits for an operator to confirm that a former owner is off. */
 export function awaitsConfirmation(g: GuestState): boolean {
-  const { diskFence, hasPowerFence } = g.promise ?? {};
-  const needsOperator = ({ needsPowerOff }: Unfenced) => (needsPowerOff ? !hasPowerFence : diskFence === "confirmed");
+  const { diskFence, powerFenced } = g.promise ?? {};
+  const needsOperator = ({ host, needsPowerOff }: Unfenced) =>
+    needsPowerOff ? !powerFenced?.includes(host) : diskFence === "confirmed";
   return g.phase === "starting" && (ownedClaim(g)?.run ?? noRun).unfenced.some(needsOperator);
 }
 

@@ -68,7 +68,7 @@ export function handoverWaitMs(
   const { self, pins, claimant } = context;
   if (owner === null || owner === self || guard === undefined) return 0;
   if (isCutOff(context, { host: owner, inc }) || pins.isConfirmedDead(owner, inc)) return 0;
-  if (guard === "unguarded" && g?.claim.is !== "owned" && g?.promise?.hasPowerFence === true) return 0;
+  if (guard === "unguarded" && g?.claim.is !== "owned" && g?.promise?.powerFenced?.includes(owner)) return 0;
   return claimant.fences.resetWaitMs(owner, inc, guard, now);
 }
 
