@@ -74,6 +74,7 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     guest-controller#awaitingDeadMan guest-networks#askingAgent guest-networks#awaitingAgent guest-networks#reading
     guest-networks#tracked history-keeper#migrating history-keeper#unrestored home-recorder#due
     home-recorder#removed home-recorder#unmarked home-recorder#watches host-guests#frozen job-tools watchdog-state
+    watchdog-verdict
     job-voter#failed job-voter#pending job-voter#sources late-accepts#groups
     local-states#defined local-states#due move-requests#requests own-starts own-starts#guests readiness#active
     readiness#changedMs readiness#checking readiness#guests readiness#obstacles readiness#requested

@@ -28,6 +28,8 @@ export interface DeadManHeartbeat {
   readonly frozen?: readonly FrozenGuest[];
   /** The writes that are held back, and the unlisted guests that wait for them. Read by a restarted dead-man. */
   readonly holdback?: HoldbackState;
+  /** Guests that must stay paused until the fleet has recorded their change of disks. @default none */
+  readonly unrecorded?: readonly GuestId[];
   /** Guests that an operator has resumed and the dead-man has suspended again. @default none */
   readonly undoneResumes?: readonly GuestId[];
 }

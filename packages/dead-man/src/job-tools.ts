@@ -2,17 +2,18 @@
  * The process groups that the agent has started for jobs (protocol, step 25). They can outlive the agent and its lease,
  * so they are listed in tmpfs, where the dead-man, the standby and the next agent find and kill them.
  */
-import { existsSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { ProcessIdentity } from "@berth/claims";
-import { processScope, statusFields } from "./agent-on-duty.ts";
+import { processScope } from "./agent-on-duty.ts";
+import { drainAndKillGroup, hasGroup, killGroup, startTicksOf } from "./process-group.ts";
 import { readTmpfsFile, replaceTmpfsFile } from "./tmpfs-file.ts";
 import { withdrawVerdict } from "./watchdog/feeder-files.ts";
 
 /** The identity is that of the group's leader. */
 export interface JobTool extends ProcessIdentity {
   readonly job: string;
-  /** Another host may take the job over, and then work on the same files. */
+  /** The tool may change files on which another host works once it has taken the job over. */
   readonly isShared: boolean;
 }
 
@@ -28,11 +29,15 @@ function toolsPath(runDir: string): string {
 
 /** Kills all listed tools, and returns those that had not ended yet. */
 export function killJobTools(runDir: string): readonly JobTool[] {
-  return listedTools(runDir).filter((tool) => signalGroup(tool, "SIGKILL"));
+  return listedTools(runDir).filter(killTool);
 }
 
 export function hasJobTools(runDir: string): boolean {
-  return listedTools(runDir).some((tool) => signalGroup(tool, 0));
+  return listedTools(runDir).some(hasGroup);
+}
+
+function killTool(tool: JobTool): boolean {
+  return tool.isShared ? drainAndKillGroup(tool) : killGroup(tool);
 }
 
 function listedTools(runDir: string): readonly JobTool[] {
@@ -60,7 +65,7 @@ export class JobToolList {
     // A dead-man that has exited may have given its verdict for the rest of this lease.
     withdrawVerdict(this.#runDir);
     return () => {
-      signalGroup(tool, "SIGKILL");
+      killTool(tool);
       this.#dropEnded();
     };
   }
@@ -71,11 +76,11 @@ export class JobToolList {
   }
 
   kill(job: string): void {
-    for (const tool of this.#tools) if (tool.job === job) signalGroup(tool, "SIGKILL");
+    for (const tool of this.#tools) if (tool.job === job) killTool(tool);
   }
 
   #dropEnded(): void {
-    const left = this.#tools.filter((tool) => signalGroup(tool, 0));
+    const left = this.#tools.filter(hasGroup);
     if (left.length === this.#tools.length) return;
     try {
       this.#write(left);
@@ -89,37 +94,5 @@ export class JobToolList {
     if (tools.length === 0) rmSync(this.#path, { force: true });
     else replaceTmpfsFile(this.#path, { version: 1, scope: processScope(), tools } satisfies ToolsFile);
     this.#tools = tools;
-  }
-}
-
-/** Returns whether the group still has a process. The kernel reuses its leader's pid only once it has none. */
-function signalGroup({ pid, startTicks }: ProcessIdentity, signal: "SIGKILL" | 0): boolean {
-  if ((startTicksOf(pid) ?? startTicks) !== startTicks) return false;
-  try {
-    process.kill(-pid, signal);
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code !== "ESRCH";
-  }
-  // A signal also reaches zombies, and a stopped agent does not reap its children.
-  return runsIn(pid, pid) || readdirSync("/proc").some((name) => /^\d+$/.test(name) && runsIn(pid, Number(name)));
-}
-
-/** A process has ended when all its threads have. */
-function runsIn(group: number, pid: number): boolean {
-  const fields = fieldsOf(pid);
-  return Number(fields?.[2]) === group && (fields?.[0] !== "Z" || Number(fields[17]) > 1);
-}
-
-function startTicksOf(pid: number): number | undefined {
-  const fields = fieldsOf(pid);
-  return fields && Number(fields[19]);
-}
-
-/** Undefined if no process has the pid. */
-function fieldsOf(pid: number): readonly string[] | undefined {
-  try {
-    return statusFields(pid);
-  } catch {
-    return undefined;
   }
 }

@@ -9,16 +9,19 @@ import { firmwareStamp, removeWatch, writeWatch } from "../src/switches/watch-fi
 
 const soon = { timeout: 20_000 };
 
-async function watching() {
+async function watching(hasAgent = true) {
   const runDir = testDirectory();
   const [storage, variables] = [join(runDir, "storage"), join(runDir, "variables")];
   const image = join(storage, "db's disk");
   mkdirSync(storage);
   for (const path of [image, variables]) writeFileSync(path, "");
-  const setStatus = (mirror = "") => {
+  const setStatus = (mirror = "", state = "running") => {
     const source = `<source file='${image.replace("'", "&apos;")}'/>`;
     const disk = `<disk type='file'>${source}${mirror}<target dev='vda'/></disk>`;
-    writeFileSync(join(runDir, "draft"), `<domain ><uuid>u</uuid><devices>${disk}</devices></domain>`);
+    writeFileSync(
+      join(runDir, "draft"),
+      `<domstatus state='${state}'><uuid>u</uuid><devices>${disk}</devices></domstatus>`,
+    );
     renameSync(join(runDir, "draft"), join(runDir, "db.xml"));
   };
   const confirm = async (serial: number, more: Partial<SwitchWatch> = {}) => {
@@ -28,7 +31,13 @@ async function watching() {
   };
   const notes: LogEvent[] = [];
   const log = (note: LogEvent) => notes.push(note);
-  const watcher = new SwitchWatcher({ runDir, statusDirectory: runDir, mayExecute: () => true, changeBarrier, log });
+  const suspends: string[] = [];
+  const suspend = async ({ guest }: { guest: string }) => {
+    suspends.push(guest);
+    setStatus("", "paused");
+  };
+  const ports = { mayExecute: () => true, hasAgent: () => hasAgent, suspend, changeBarrier, log };
+  const watcher = new SwitchWatcher({ runDir, statusDirectory: runDir, ...ports });
   watcher.start();
   onTestFinished(() => watcher.stop());
   setStatus();
@@ -36,7 +45,7 @@ async function watching() {
   const path = `${image}.berth-switch`;
   const barrier = () => (existsSync(path) ? JSON.parse(readFileSync(path, "utf8")) : undefined);
   const beginCopy = () => setStatus("<mirror job='copy'><source file='/copy'/></mirror>");
-  return { runDir, storage, variables, notes, setStatus, beginCopy, confirm, barrier };
+  return { runDir, storage, variables, notes, setStatus, beginCopy, confirm, barrier, watcher, suspends };
 }
 
 test("a barrier follows a block job and the newest record, and ends with the job", async () => {
@@ -67,3 +76,18 @@ test("a barrier that cannot be written raises one alarm, and is written once the
   removeWatch(runDir, "u");
   expect(notes).toHaveLength(1);
 });
+
+test.each([true, false])(
+  "a guest without an image stays paused until its switch is recorded (agent: %s)",
+  async (hasAgent) => {
+    const { notes, setStatus, confirm, watcher, suspends } = await watching(hasAgent);
+    const version = { epoch: 1, serial: 2, host: "h1" };
+    await confirm(2, { records: [{ version, disks: [{ target: "vda", place: "rbd/former" }] }] });
+    await expect.poll(() => [suspends, watcher.paused], soon).toEqual([["db"], ["db"]]);
+    setStatus();
+    await expect.poll(() => suspends, soon).toEqual(["db", "db"]);
+    await confirm(3);
+    await expect.poll(() => watcher.paused, soon).toEqual([]);
+    expect(notes).toMatchObject([{ code: "SWITCH_UNRECORDED", guest: "db" }]);
+  },
+);

@@ -58,9 +58,13 @@ export const runTool: RunTool = (
     supervisor === undefined
       ? spawn(file, words, options)
       : spawnSupervised([file, ...words], options, supervisor, { promise, reject });
+  const onAbort = () => reject(abort?.reason);
+  if (abort?.aborted) onAbort();
+  abort?.addEventListener("abort", onAbort);
   // Do not wait for the exit, because a process that is blocked on storage in the kernel survives SIGKILL.
   const timer = setAwakeTimeout(() => {
-    child.kill("SIGKILL");
+    // A supervisor kills its tools itself, because it must first see their writes return.
+    if (supervisor === undefined) child.kill("SIGKILL");
     fail(`did not finish within ${timeoutMs / 1_000} s`, "timeout");
   }, timeoutMs);
   for (const stream of ["stdout", "stderr"] as const)
@@ -72,7 +76,6 @@ export const runTool: RunTool = (
   if (input instanceof Promise) void input.then((text) => stdin?.end(text));
   else stdin?.end(input);
   child.on("error", ({ code, message }: NodeJS.ErrnoException) => {
-    if (abort?.aborted) return reject(abort.reason);
     const remedy = code === "ENOENT" && name !== undefined ? `: install the package ${name}` : "";
     fail(`cannot be run (${code ?? message})${remedy}`, "missing");
   });
@@ -82,7 +85,10 @@ export const runTool: RunTool = (
     else if (code === null) fail(`was terminated by ${signal}`, "signal");
     else fail(`failed with exit code ${code}`, code);
   });
-  return promise.finally(() => clearInterval(timer));
+  return promise.finally(() => {
+    clearInterval(timer);
+    abort?.removeEventListener("abort", onAbort);
+  });
 };
 
 /** The shell executes the program only after a line on descriptor 3, and answers there if it cannot find it. */
@@ -91,7 +97,7 @@ const gate = 'read -r _ <&3 || exit; command -v "$1" >/dev/null || { echo >&3; e
 /** Starts a process group that executes nothing before the supervisor has admitted it, even if this process dies. */
 function spawnSupervised(
   command: readonly string[],
-  options: SpawnOptions,
+  { signal, ...options }: SpawnOptions,
   supervisor: ToolSupervisor,
   { promise, reject }: Omit<PromiseWithResolvers<string>, "resolve">,
 ): ChildProcess {
@@ -101,6 +107,7 @@ function spawnSupervised(
   const control = child.stdio[3] as Duplex;
   control.on("error", () => {}).on("data", () => child.emit("error", { code: "ENOENT" }));
   try {
+    signal?.throwIfAborted();
     const release = supervisor.admit(child.pid);
     promise.then(release, release);
     control.write("\n");

@@ -49,7 +49,7 @@ export const areas: Readonly<Record<string, Area>> = {
       "deploy/systemd/",
     ],
     suites: ["watchdog", "vm"],
-    gate: ["packages/dead-man/test/dead-man.system.test.ts", ...failures("disk-fence")],
+    gate: ["packages/dead-man/test/{dead-man,job-tools}.system.test.ts", ...failures("disk-fence")],
   },
   standby: {
     sources: [...inAgent("daemon", "core"), ...inPackages("dead-man", "p2p"), "deploy/systemd/"],
@@ -107,7 +107,7 @@ export const areas: Readonly<Record<string, Area>> = {
     suites: ["copies", "disks", "tasks", "interruptions", "life", "everyday", "vm"],
     gate: [
       "test/fleet/disks/{backup,commands,dissolve,failover,half-copies,interruptions,removed-host,reused-names,volumes}.system.test.ts",
-      "test/fleet/disks/{seed-secrets,unrecorded-switches}.system.test.ts",
+      "test/fleet/disks/{seed-secrets,unrecorded-*}.system.test.ts",
       "test/fleet/disks/failed-flush.system.test.ts",
       "packages/storage/test/failed-writes.system.test.ts",
       "test/fleet/jobs/{checks,leftovers,new-disks}.system.test.ts",

@@ -83,7 +83,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     description: "every command that can delete data, and another tool's backups, judged by the contents of the disks",
     files: [
       "test/fleet/disks/{backup,commands,dissolve,failover,half-copies,interruptions,reused-names,volumes}.system.test.ts",
-      "test/fleet/disks/{seed-secrets,unrecorded-switches}.system.test.ts",
+      "test/fleet/disks/{seed-secrets,unrecorded-*}.system.test.ts",
     ],
     needs: ["libvirt", "fuse", "virtnbdbackup"],
   },
@@ -106,7 +106,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
       "test/support/fleet/fleet.system.test.ts",
       "packages/agent/test/converge/kill-anywhere.system.test.ts",
       "packages/agent/test/daemon/{agent-failures,hypervisor-away,old-state}.integration.test.ts",
-      "packages/dead-man/test/{dead-man,disks}.system.test.ts",
+      "packages/dead-man/test/{dead-man,disks,job-tools}.system.test.ts",
       "packages/agent/test/drivers/cloud/cloud-fleet.integration.test.ts",
       "packages/agent/test/drivers/libvirt-connection.system.test.ts",
       "packages/fleet/test/store/record-store.system.test.ts",

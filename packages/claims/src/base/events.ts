@@ -270,6 +270,8 @@ export type HostEvent =
       readonly surrendered?: readonly GuestId[];
       /** The guests that an operator has resumed and the dead-man has suspended again. @default none */
       readonly undoneResumes?: readonly GuestId[];
+      /** The guests that must stay paused until their change of disks is recorded. @default none */
+      readonly unrecorded?: readonly GuestId[];
       /** The dead-man holds back writes of this incarnation's guests. @default false */
       readonly holdsWrites?: boolean;
     }

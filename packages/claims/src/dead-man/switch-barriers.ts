@@ -6,8 +6,8 @@ import { compareStateVersions, type StateVersion } from "../base/state-version.t
 import type { GuestId } from "../base/types.ts";
 
 export const switchBarrierSuffix = ".berth-switch";
-/** A healthy fleet records a change of firmware state well within this time. */
-export const firmwarePatienceMs = 1_000;
+/** A healthy fleet records a change of disks or firmware state well within this time. */
+export const recordingMs = 1_000;
 
 export interface DiskPlace {
   readonly target: string;
@@ -41,6 +41,8 @@ export interface WatchedRecord {
   readonly targets?: readonly string[];
   /** The shared image file beside which a start from this record looks for a barrier. */
   readonly image?: string;
+  /** The record names a block job, so no other host starts from it. */
+  readonly isSwitching?: true;
   /** The times and lengths of the firmware files just before they were read. */
   readonly firmwareStamp?: string;
 }
@@ -84,16 +86,30 @@ export function wantedBarriers(
   overdueStamp: string | undefined,
 ): ReadonlyMap<string, SwitchBarrier> {
   const wanted = new Map<string, SwitchBarrier>();
-  for (const { version: record, disks, targets, image, firmwareStamp } of records) {
-    const attached = live.disks.flatMap(({ target, place: to }) =>
-      targets?.includes(target) === false ? { target, to } : [],
-    );
-    const switches = isInOwnJob ? [] : [...switchesOf(disks, live), ...attached];
+  for (const watched of records) {
+    const { version: record, image, firmwareStamp } = watched;
+    const switches = isInOwnJob ? [] : [...switchesOf(watched.disks, live), ...attachedSince(watched, live)];
     const isFirmwareNewer = overdueStamp !== undefined && overdueStamp !== firmwareStamp;
     if (image !== undefined && (switches.length > 0 || isFirmwareNewer))
       wanted.set(image, { version: 1, uuid, record, switches, isFirmwareNewer });
   }
   return wanted;
+}
+
+/**
+ * Whether the guest writes to a disk that a successor would miss, and has no image file beside which a barrier could say
+ * so. It must then stay paused until the fleet has recorded the change.
+ */
+export function hasUnmarkedSwitch({ isInOwnJob, records }: SwitchWatch, live: LiveDisks): boolean {
+  const isOutdated = (record: WatchedRecord) =>
+    switchesOf(record.disks, live).some(({ isDone }) => isDone) || attachedSince(record, live).length > 0;
+  const isUnmarked = ({ disks, image, isSwitching }: WatchedRecord) =>
+    disks.length > 0 && image === undefined && isSwitching !== true;
+  return !isInOwnJob && records.some((record) => isUnmarked(record) && isOutdated(record));
+}
+
+function attachedSince({ targets }: WatchedRecord, live: LiveDisks): DiskSwitch[] {
+  return live.disks.flatMap(({ target, place: to }) => (targets?.includes(target) === false ? { target, to } : []));
 }
 
 /** Adds a record, and drops those that no successor can start from any more. */

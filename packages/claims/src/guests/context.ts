@@ -104,6 +104,8 @@ export interface LocalState {
   frozen: ReadonlySet<GuestId>;
   /** The frozen guests that the dead-man will never thaw (`lost-store.ts`). */
   surrendered: ReadonlySet<GuestId>;
+  /** The guests that the dead-man keeps paused until their change of disks is recorded. */
+  unrecorded: readonly GuestId[];
   /** Whether the dead-man holds writes back (protocol, step 28), according to its last heartbeat. */
   holdsWrites: boolean;
   readonly stores: StoreKnowledge;

@@ -248,6 +248,7 @@ export class HostMachine implements Host {
         noteUndoneResumes(guests.context, event.undoneResumes ?? []);
         guests.onDeadManAlive(event.frozen ?? []);
         noteGuard(guests.context, event);
+        here.unrecorded = event.unrecorded ?? [];
         here.holdsWrites = event.holdsWrites === true;
         here.deadManSeenMs = now.bootMs;
         here.deadManStoppedMs = event.stoppedMs;

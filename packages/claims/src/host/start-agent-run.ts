@@ -210,6 +210,7 @@ function initialLocalState(init: HostInit, event: StartEvent, deadManTimes: Dead
     deadManSeenMs: Number.NEGATIVE_INFINITY,
     frozen: new Set(),
     surrendered: new Set(),
+    unrecorded: [],
     holdsWrites: false,
     stores: { failoverMs: init.storeFailoverMs, byHost: new Map(), users: [] },
     deadManStoppedMs: undefined,

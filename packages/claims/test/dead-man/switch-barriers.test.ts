@@ -1,5 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { type LiveDisks, liveDisksIn, type SwitchWatch, wantedBarriers, withRecord } from "../../src/index.ts";
+import {
+  hasUnmarkedSwitch,
+  type LiveDisks,
+  liveDisksIn,
+  type SwitchWatch,
+  wantedBarriers,
+  withRecord,
+} from "../../src/index.ts";
 
 const version = (serial: number) => ({ epoch: 1, serial, host: "h1" });
 const record = (serial: number, place: string, firmwareStamp = "old") => ({
@@ -91,4 +98,19 @@ test("the disks of a status file are read without their backing images", () => {
     isSnapshotting: true,
   });
   expect(liveDisksIn(status("paused")).isSnapshotting).toBe(false);
+});
+
+describe("a guest without an image file", () => {
+  const { image: _, ...onDevice } = record(1, "/dev/a");
+  test.each([
+    ["must pause after a switch", { records: [onDevice] }, on("/b"), true],
+    ["must pause while an earlier record may be the last", { records: [onDevice, record(2, "/b")] }, on("/b"), true],
+    ["must pause after a disk was attached", { records: [{ ...onDevice, targets: ["vda"] }] }, on("/dev/a"), true],
+    ["runs on its recorded disks", { records: [onDevice] }, on("/dev/a"), false],
+    ["runs during a block job", { records: [onDevice] }, on("/dev/a", { mirror: "/b" }), false],
+    ["runs if its record names the job", { records: [{ ...onDevice, isSwitching: true as const }] }, on("/b"), false],
+    ["runs in one of Berth's jobs", { records: [onDevice], isInOwnJob: true }, on("/b"), false],
+    ["runs once a barrier can be written", { records: [record(1, "/a")] }, on("/b"), false],
+    ["runs if its record is that of a stop", { records: [{ ...onDevice, disks: [], targets: [] }] }, on("/b"), false],
+  ])("%s", (_, more, live, expected) => expect(hasUnmarkedSwitch(watch(more), live)).toBe(expected));
 });

@@ -37,6 +37,8 @@ export interface RunnerDependencies {
   /** See `DeadManPorts.killTools`. */
   readonly killTools: () => boolean;
   readonly hasTools: () => boolean;
+  /** See `DeadManHeartbeat.unrecorded`. */
+  readonly unrecordedGuests: () => readonly GuestId[];
   readonly writeHeartbeat: (heartbeat: DeadManHeartbeat) => void;
   readonly log: (note: LogEvent) => void;
 }
@@ -104,6 +106,11 @@ export class DeadManRunner {
 
   start(): void {
     this.#loop.start(this.#init.bootId, this.#init.guests, this.#init.frozen, this.#init.holdback);
+  }
+
+  /** Suspends a guest under a valid lease. The heartbeat tells the agent that no operator has paused it. */
+  suspend(guest: NamedGuest): Promise<unknown> {
+    return this.#deps.driver.suspend(guest).finally(this.#loop.beginSuspend());
   }
 
   /**
@@ -212,6 +219,7 @@ export class DeadManRunner {
       driver.recordStorage(this.#guests());
       this.#nextRecordMs = now.bootMs + recordMs;
     }
+    const unrecorded = this.#deps.unrecordedGuests();
     const state = {
       expired,
       expiredMs: this.#expiredMs,
@@ -222,6 +230,7 @@ export class DeadManRunner {
       withoutDisks: this.#freedDisks.guests,
       frozen,
       ...(holdback && { holdback }),
+      ...(unrecorded.length > 0 && { unrecorded }),
       ...(undoneResumes.length > 0 && { undoneResumes }),
     };
     const text = JSON.stringify(state);

@@ -9,6 +9,7 @@ import { openFenceDriver } from "@berth/drivers/driver-table";
 import { openHostClock, readBootId } from "@berth/runtime/clock/host-clock";
 import { journalPrefix } from "@berth/runtime/process/journal-priority";
 import { ServiceNotifier } from "@berth/runtime/process/service-notifier";
+import { hasEnded, readAgentOnDuty } from "../agent-on-duty.ts";
 import type { DeadManHeartbeat } from "../dead-man-link.ts";
 import { deadManPaths, readExtendedFeed } from "../file-link.ts";
 import { hasJobTools, killJobTools } from "../job-tools.ts";
@@ -61,6 +62,22 @@ export async function runDeadMan(settings: DeadManSettings, problems: readonly s
   const bootId = readBootId();
   const before = readTmpfsFile(paths.heartbeat) as DeadManHeartbeat | undefined;
 
+  const switches: SwitchWatcher = new SwitchWatcher({
+    runDir: settings.runDir,
+    statusDirectory: settings.pidDirectory,
+    mayExecute(guest) {
+      const feed = readExtendedFeed(paths);
+      if (feed === undefined) return false;
+      return holderRemainingMs(feed.deadline, clock.now()) > 0 || !feed.guests.some((each) => each.guest === guest);
+    },
+    hasAgent() {
+      const agent = readAgentOnDuty(settings.runDir);
+      return agent === undefined || !hasEnded(agent);
+    },
+    suspend: (guest) => runner.suspend(guest),
+    changeBarrier,
+    log,
+  });
   const places = { pidDirectory: settings.pidDirectory, cgroupRoot: settings.cgroupRoot };
   const runner = new DeadManRunner(
     {
@@ -71,6 +88,7 @@ export async function runDeadMan(settings: DeadManSettings, problems: readonly s
       readFeed: () => readExtendedFeed(paths),
       killTools: () => killJobTools(settings.runDir).some(({ isShared }) => isShared),
       hasTools: () => hasJobTools(settings.runDir),
+      unrecordedGuests: () => switches.paused,
       writeHeartbeat: heartbeatWriter(paths.heartbeat, log),
       log,
     },
@@ -93,18 +111,7 @@ export async function runDeadMan(settings: DeadManSettings, problems: readonly s
     });
   }
   runner.start();
-  const mayExecute = (guest: string) => {
-    const feed = readExtendedFeed(paths);
-    if (feed === undefined) return false;
-    return holderRemainingMs(feed.deadline, clock.now()) > 0 || !feed.guests.some((each) => each.guest === guest);
-  };
-  new SwitchWatcher({
-    runDir: settings.runDir,
-    statusDirectory: settings.pidDirectory,
-    mayExecute,
-    changeBarrier,
-    log,
-  }).start();
+  switches.start();
   superviseStandby(settings, (why) =>
     log({ level: "alarm", code: "STANDBY_FAILED", text: `the standby failed: ${why}` }),
   );

@@ -12,8 +12,10 @@ import { kernelReadings } from "@berth/runtime/clock/kernel-clocks";
 import { journalPrefix } from "@berth/runtime/process/journal-priority";
 import { type AgentOnDuty, hasEnded } from "../agent-on-duty.ts";
 import type { DeadManSettings } from "../dead-man/run-dead-man.ts";
+import type { DeadManHeartbeat } from "../dead-man-link.ts";
 import { deadManPaths, publishExtension, readExtendedFeed } from "../file-link.ts";
 import { killJobTools } from "../job-tools.ts";
+import { readTmpfsFile } from "../tmpfs-file.ts";
 import { guestsDown } from "./guest-watch.ts";
 import { StandbyFiles, type StandbyPeer } from "./standby-files.ts";
 import { readUnitState } from "./unit-state.ts";
@@ -81,7 +83,10 @@ for (;;) {
   actingRounds = isActing ? actingRounds + 1 : 0;
   if (!isActing) continue;
   if (needsThaw && (files.readAgent()?.wasStopped !== true || actingRounds > restartRounds)) void thawGuests();
-  standby.onObserved(await guestsDown(files, openDriver));
+  const down = await guestsDown(files, openDriver);
+  // Such a guest would fail over to the disk that it has left.
+  const { unrecorded = [] } = (readTmpfsFile(paths.heartbeat) as DeadManHeartbeat | undefined) ?? {};
+  standby.onObserved(down.difference(new Set(unrecorded)));
 }
 
 function isAgentOnDuty(): boolean {

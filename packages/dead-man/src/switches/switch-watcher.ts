@@ -5,26 +5,25 @@
 import { type FSWatcher, mkdirSync, watch } from "node:fs";
 import { join } from "node:path";
 import {
-  firmwarePatienceMs,
   type GuestId,
   type LiveDisks,
-  type LogEvent,
   liveDisksIn,
+  recordingMs,
   type SwitchBarrier,
   type SwitchWatch,
   wantedBarriers,
 } from "@berth/claims";
 import { readOrUndefined } from "@berth/runtime/state/read-text";
+import { SwitchPause, type SwitchPausePorts } from "./switch-pause.ts";
 import { firmwareStamp, readWatch, watchDirectory, watchedUuids } from "./watch-files.ts";
 
-export interface WatcherDependencies {
+export interface WatcherDependencies extends SwitchPausePorts {
   readonly runDir: string;
   /** Has libvirt's status files. */
   readonly statusDirectory: string;
   /** False once the dead-man stops the guest, which can write its firmware state without the guest's doing. */
   mayExecute(guest: GuestId): boolean;
   changeBarrier(image: string, barrier: SwitchBarrier | undefined): Promise<void>;
-  log(note: LogEvent): void;
 }
 
 const retryMs = 1_000;
@@ -43,6 +42,11 @@ export class SwitchWatcher {
     mkdirSync(watchDirectory(runDir), { recursive: true, mode: 0o700 });
     this.#watchers = watchAll([watchDirectory(runDir)], (name) => name.includes(".") || this.#onWatchChanged(name));
     for (const uuid of watchedUuids(runDir)) this.#onWatchChanged(uuid);
+  }
+
+  /** The guests that must stay paused until their change of disks is recorded. */
+  get paused(): readonly GuestId[] {
+    return [...this.#byUuid.values()].flatMap(({ name, pause }) => (pause.isInForce ? name : []));
   }
 
   stop(): void {
@@ -74,6 +78,7 @@ export class SwitchWatcher {
 }
 
 class WatchedSwitches {
+  readonly pause: SwitchPause;
   readonly #deps: WatcherDependencies;
   #watch: SwitchWatch;
   /** Kept when the guest's process ends, because its last disks may still be unrecorded. */
@@ -90,6 +95,7 @@ class WatchedSwitches {
   constructor(deps: WatcherDependencies, initial: SwitchWatch) {
     this.#deps = deps;
     this.#watch = initial;
+    this.pause = new SwitchPause(deps);
   }
 
   get name(): GuestId {
@@ -112,12 +118,15 @@ class WatchedSwitches {
 
   readStatus(): void {
     const status = readOrUndefined(join(this.#deps.statusDirectory, `${this.name}.xml`));
-    if (status?.includes(`<uuid>${this.#watch.uuid}</uuid>`)) this.#live = liveDisksIn(status);
+    const isOwn = status?.includes(`<uuid>${this.#watch.uuid}</uuid>`) === true;
+    if (isOwn) this.#live = liveDisksIn(status);
+    this.pause.update(this.#watch, this.#live, isOwn && status.includes("<domstatus state='running'"));
     void this.#converge();
   }
 
   stop(): void {
     this.#isStopped = true;
+    this.pause.stop();
     clearTimeout(this.#firmwareTimer);
     for (const watcher of this.#firmwareWatchers) watcher.close();
   }
@@ -131,7 +140,7 @@ class WatchedSwitches {
       const confirmed = this.#watch.records[0]?.firmwareStamp;
       if (confirmed !== undefined) this.#overdueStamp = stamp === confirmed ? undefined : stamp;
       await this.#converge();
-    }, firmwarePatienceMs);
+    }, recordingMs);
     this.#firmwareTimer = timer;
   }
 

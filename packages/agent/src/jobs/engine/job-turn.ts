@@ -113,8 +113,9 @@ export class JobTurn {
 
   /** The tool is listed before the lease is read, so the dead-man finds it when that lease expires. */
   #admit(tools: JobToolList, pid: number): () => void {
-    const { id, boundTo } = this.job;
-    const release = tools.add(pid, id, boundTo === undefined);
+    const { id, boundTo, hasBegun, phase } = this.job;
+    // Until a step has begun, its tools write nothing that a successor uses. That holds for the whole of a backup.
+    const release = tools.add(pid, id, boundTo === undefined && (hasBegun || phase !== "forward"));
     this.check();
     return release;
   }

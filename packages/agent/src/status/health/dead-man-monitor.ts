@@ -38,7 +38,7 @@ export class DeadManMonitor {
     this.#sign = "alive";
     this.#heartbeat = sign.heartbeat;
     this.#aliveAt = now;
-    const { guard, isArmed = false, expiredMs, frozen = [], undoneResumes, holdback } = sign.heartbeat;
+    const { guard, isArmed = false, expiredMs, frozen = [], undoneResumes, unrecorded, holdback } = sign.heartbeat;
     const surrendered = frozen.flatMap((each) => (each.surrendered ? each.guest : []));
     const stopped = expiredMs === undefined ? {} : { stoppedMs: expiredMs };
     return {
@@ -48,6 +48,7 @@ export class DeadManMonitor {
       ...stopped,
       frozen: frozen.map(({ guest }) => guest),
       ...(surrendered.length > 0 && { surrendered }),
+      ...(unrecorded !== undefined && { unrecorded }),
       ...(undoneResumes !== undefined && { undoneResumes }),
       ...(holdback !== undefined && holdback.guests.length > 0 && { holdsWrites: true }),
     };

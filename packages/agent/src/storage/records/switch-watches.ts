@@ -62,7 +62,7 @@ export class SwitchWatches implements Service {
     }
     const before = readWatch(agent.runDir, record.uuid);
     const last = before?.records.at(-1);
-    if (last === undefined && (recording?.isLive !== true || this.#imageOf(record) === undefined)) return;
+    if (last === undefined && (recording?.isLive !== true || !record.disks.some(({ shared }) => shared))) return;
     const { isLive, firmwareStamp: stamp } = recording ?? { ...last, isLive: last?.disks.length !== 0 };
     const targets = recording ? liveDisksIn(recording.active ?? "").disks.map(({ target }) => target) : last?.targets;
     const latest = { ...this.#watched(record, isLive, stamp), ...(targets?.length && { targets }) };
@@ -103,6 +103,7 @@ export class SwitchWatches implements Service {
       version: { epoch, serial, host },
       disks: shared.map(({ target, source: { place } }) => ({ target, place })),
       ...(image !== undefined && { image }),
+      ...(record.extension?.switching && { isSwitching: true }),
       ...(firmwareStamp !== undefined && { firmwareStamp }),
     };
   }

@@ -35,6 +35,11 @@ const pauseReasons: Readonly<Partial<Record<NonNullable<GuestObservation["cause"
 /** Whether the guest stays paused for now. If so, sets its phase and schedules the next evaluation. */
 export function staysPaused(context: ControllerContext, g: GuestState, now: Now): boolean {
   if (staysPausedForJob(context, g)) return true;
+  if (context.here.unrecorded.includes(g.guest)) {
+    setPhase(g, "starting", "paused until a quorum has recorded its change of disks");
+    context.wakeGuest(g, now.bootMs + heartbeatMs / 2);
+    return true;
+  }
   const cause = g.observed?.cause;
   const isOurs = cause === "job" && isJobOver(g);
   const why = cause === undefined || isOurs ? undefined : pauseReasons[cause];
