@@ -25,7 +25,7 @@ async function blockedTool(command: string, isShared: boolean) {
   new JobToolList(runDir).add(tool.pid as number, "a", isShared);
   const stateOf = (pid?: number) => /\) (.)/.exec(readFileSync(`/proc/${pid}/stat`, "utf8"))?.[1];
   await expect.poll(() => stateOf(server.pid), soon).toBe("T");
-  await expect.poll(() => stateOf(tool.pid), soon).toMatch(/[SD]/);
+  await expect.poll(() => readFileSync(`/proc/${tool.pid}/stack`, "utf8"), soon).toMatch(/fuse/);
   const isKilled = () => /^ShdPnd:.*1..$/m.test(readFileSync(`/proc/${tool.pid}/status`, "utf8"));
   return { runDir, server, isKilled, image: join(source, "image") };
 }
@@ -41,6 +41,7 @@ test("a tool on shared storage is not killed until its write has returned", asyn
 
 test.each([
   ["a tool that only waits for a read", "read -r _ <&3", true],
+  ["a tool that only waits for the state of the storage", "exec stat -f /proc/self/fd/3", true],
   ["a tool whose writes no successor uses", "printf new >&3", false],
 ])("%s is killed at once", async (_, command, isShared) => {
   const { runDir, isKilled } = await blockedTool(command, isShared);

@@ -91,3 +91,22 @@ test.each([true, false])(
     expect(notes).toMatchObject([{ code: "SWITCH_UNRECORDED", guest: "db" }]);
   },
 );
+
+test("a restarted dead-man keeps reporting the guest that its predecessor has paused", async () => {
+  const { setStatus, confirm, watcher, suspends } = await watching();
+  setStatus("", "paused");
+  const version = { epoch: 1, serial: 2, host: "h1" };
+  await confirm(2, { records: [{ version, disks: [{ target: "vda", place: "rbd/former" }] }] });
+  await expect.poll(() => watcher.paused, soon).toEqual(["db"]);
+  expect(suspends).toEqual([]);
+});
+
+test("a guest stays paused for as long as the barrier of its switch cannot be written", async () => {
+  const { runDir, confirm, watcher, suspends } = await watching();
+  const [version, image] = [{ epoch: 1, serial: 2, host: "h1" }, join(runDir, "lost", "image")];
+  await confirm(2, { records: [{ version, disks: [{ target: "vda", place: image }], image }] });
+  await expect.poll(() => [suspends, watcher.paused], soon).toEqual([["db"], ["db"]]);
+  mkdirSync(join(runDir, "lost"));
+  writeFileSync(image, "");
+  await expect.poll(() => watcher.paused, soon).toEqual([]);
+});

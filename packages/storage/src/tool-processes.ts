@@ -1,7 +1,8 @@
 import { readdirSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { AgentError } from "@berth/runtime/agent-error";
-import { attempt, readAttribute } from "./kernel-files.ts";
+import { killIfDrained } from "@berth/runtime/process/drained-kill";
+import { readAttribute } from "./kernel-files.ts";
 import { probeName } from "./probe-process.ts";
 
 /** The programs that write images. They outlive a killed agent unless systemd ends them. */
@@ -27,7 +28,7 @@ export async function endToolsOn(draft: string): Promise<void> {
   for (let pids = toolsWith(draft); pids.length > 0; pids = toolsWith(draft)) {
     if (performance.now() > endMs)
       throw new AgentError("OPERATION_FAILED", `process ${pids[0]} still writes to ${draft}; check that storage`);
-    for (const pid of pids) attempt(() => process.kill(pid, "SIGKILL"));
+    for (const pid of pids) killIfDrained(pid);
     await delay(50);
   }
 }

@@ -97,14 +97,19 @@ export function wantedBarriers(
 }
 
 /**
- * Whether the guest writes to a disk that a successor would miss, and has no image file beside which a barrier could say
- * so. It must then stay paused until the fleet has recorded the change.
+ * Whether the guest writes to a disk that a successor would miss, and no barrier says so. It must then stay paused until
+ * the fleet has recorded the change.
+ * @param hasBarrierFailed the storage has refused the last write of a barrier
  */
-export function hasUnmarkedSwitch({ isInOwnJob, records }: SwitchWatch, live: LiveDisks): boolean {
+export function hasUnmarkedSwitch(
+  { isInOwnJob, records }: SwitchWatch,
+  live: LiveDisks,
+  hasBarrierFailed: boolean,
+): boolean {
   const isOutdated = (record: WatchedRecord) =>
     switchesOf(record.disks, live).some(({ isDone }) => isDone) || attachedSince(record, live).length > 0;
   const isUnmarked = ({ disks, image, isSwitching }: WatchedRecord) =>
-    disks.length > 0 && image === undefined && isSwitching !== true;
+    disks.length > 0 && (image === undefined || hasBarrierFailed) && isSwitching !== true;
   return !isInOwnJob && records.some((record) => isUnmarked(record) && isOutdated(record));
 }
 

@@ -64,9 +64,13 @@ export class Standby {
     this.#poll.onReply(host, text);
   }
 
-  /** @param down the guests that are known to be off or paused, or whose writes wait for the agent */
-  onObserved(down: ReadonlySet<GuestId>): void {
+  /**
+   * @param down the guests that are known to be off or paused, or whose writes wait for the agent
+   * @param hasUnrecordedDisks a guest would fail over to a disk that it has left, so the lease must be kept
+   */
+  onObserved(down: ReadonlySet<GuestId>, hasUnrecordedDisks = false): void {
     this.#poll.end();
+    if (hasUnrecordedDisks) return;
     const { lease, guests = [] } = this.#charter() ?? {};
     const feed = this.#ports.readFeed();
     if (lease === undefined || feed === undefined || this.#extenderOf(lease)?.hasLease !== true) return;

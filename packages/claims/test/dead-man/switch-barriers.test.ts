@@ -112,5 +112,9 @@ describe("a guest without an image file", () => {
     ["runs in one of Berth's jobs", { records: [onDevice], isInOwnJob: true }, on("/b"), false],
     ["runs once a barrier can be written", { records: [record(1, "/a")] }, on("/b"), false],
     ["runs if its record is that of a stop", { records: [{ ...onDevice, disks: [], targets: [] }] }, on("/b"), false],
-  ])("%s", (_, more, live, expected) => expect(hasUnmarkedSwitch(watch(more), live)).toBe(expected));
+  ])("%s", (_, more, live, expected) => expect(hasUnmarkedSwitch(watch(more), live, false)).toBe(expected));
+});
+
+test("a guest whose barrier cannot be written must pause after a switch", () => {
+  expect([on("/a"), on("/b")].map((live) => hasUnmarkedSwitch(watch(), live, true))).toEqual([false, true]);
 });

@@ -84,9 +84,8 @@ for (;;) {
   if (!isActing) continue;
   if (needsThaw && (files.readAgent()?.wasStopped !== true || actingRounds > restartRounds)) void thawGuests();
   const down = await guestsDown(files, openDriver);
-  // Such a guest would fail over to the disk that it has left.
   const { unrecorded = [] } = (readTmpfsFile(paths.heartbeat) as DeadManHeartbeat | undefined) ?? {};
-  standby.onObserved(down.difference(new Set(unrecorded)));
+  standby.onObserved(down, unrecorded.length > 0);
 }
 
 function isAgentOnDuty(): boolean {

@@ -1,5 +1,5 @@
 /** Keeps a guest paused while it has a switch of disks that neither a record nor a barrier shows. */
-import { hasUnmarkedSwitch, type LiveDisks, type LogEvent, recordingMs, type SwitchWatch } from "@berth/claims";
+import { type LogEvent, recordingMs } from "@berth/claims";
 import type { NamedGuest } from "@berth/drivers/fence-driver";
 
 export interface SwitchPausePorts {
@@ -13,40 +13,44 @@ export class SwitchPause {
   /** The agent resumes the guest once this is false again. */
   isInForce = false;
   readonly #ports: SwitchPausePorts;
-  #running: NamedGuest | undefined;
+  #guest: NamedGuest = { guest: "", uuid: "" };
+  #isRunning = false;
   #timer: NodeJS.Timeout | undefined;
   #isSuspending = false;
+  #hasLogged = false;
 
   constructor(ports: SwitchPausePorts) {
     this.#ports = ports;
   }
 
-  update(watch: SwitchWatch, live: LiveDisks, isRunning: boolean): void {
-    this.#running = isRunning ? { guest: watch.guest, uuid: watch.uuid } : undefined;
-    if (!hasUnmarkedSwitch(watch, live)) {
+  update({ guest, uuid }: NamedGuest, isUnmarked: boolean, isRunning: boolean): void {
+    [this.#guest, this.#isRunning] = [{ guest, uuid }, isRunning];
+    if (!isUnmarked) {
       this.stop();
       return;
     }
     // The timer also repeats a suspend that has failed.
     this.#timer ??= setInterval(() => this.#enforce(), recordingMs);
-    if (this.isInForce || !this.#ports.hasAgent()) this.#enforce();
+    // A guest that is not running may have been paused by an earlier dead-man.
+    if (this.isInForce || !isRunning || !this.#ports.hasAgent()) this.#enforce();
   }
 
   stop(): void {
     clearInterval(this.#timer);
     this.#timer = undefined;
     this.isInForce = false;
+    this.#hasLogged = false;
   }
 
   #enforce(): void {
-    const running = this.#running;
-    if (running === undefined || this.#isSuspending) return;
-    const { guest } = running;
-    const text = `${guest}: paused until the fleet has recorded its change of disks, which a failover would lose`;
-    if (!this.isInForce) this.#ports.log({ level: "alarm", code: "SWITCH_UNRECORDED", guest, text });
+    const { guest } = this.#guest;
     this.isInForce = true;
+    if (!this.#isRunning || this.#isSuspending) return;
+    const text = `${guest}: paused until the fleet has recorded its change of disks, which a failover would lose`;
+    if (!this.#hasLogged) this.#ports.log({ level: "alarm", code: "SWITCH_UNRECORDED", guest, text });
+    this.#hasLogged = true;
     this.#isSuspending = true;
-    void this.#ports.suspend(running).finally(() => {
+    void this.#ports.suspend(this.#guest).finally(() => {
       this.#isSuspending = false;
     });
   }

@@ -6,6 +6,7 @@ import { type FSWatcher, mkdirSync, watch } from "node:fs";
 import { join } from "node:path";
 import {
   type GuestId,
+  hasUnmarkedSwitch,
   type LiveDisks,
   liveDisksIn,
   recordingMs,
@@ -117,10 +118,12 @@ class WatchedSwitches {
   }
 
   readStatus(): void {
+    if (this.#isStopped) return;
     const status = readOrUndefined(join(this.#deps.statusDirectory, `${this.name}.xml`));
     const isOwn = status?.includes(`<uuid>${this.#watch.uuid}</uuid>`) === true;
     if (isOwn) this.#live = liveDisksIn(status);
-    this.pause.update(this.#watch, this.#live, isOwn && status.includes("<domstatus state='running'"));
+    const isRunning = isOwn && status.includes("<domstatus state='running'");
+    this.pause.update(this.#watch, hasUnmarkedSwitch(this.#watch, this.#live, this.#hasFailed), isRunning);
     void this.#converge();
   }
 
@@ -164,10 +167,11 @@ class WatchedSwitches {
       const text = `${this.name}: the barrier beside ${image} cannot be changed: ${(error as Error).message}`;
       if (!this.#hasFailed) this.#deps.log({ level: "alarm", code: "BARRIER_FAILED", guest: this.name, text });
       this.#hasFailed = true;
+      this.readStatus();
       await new Promise((resolve) => setTimeout(resolve, retryMs).unref());
     }
     this.#isWriting = false;
-    void this.#converge();
+    this.readStatus();
   }
 }
 

@@ -162,7 +162,7 @@ export const eventMeanings: Readonly<Record<string, Readonly<Record<string, stri
     HEARTBEAT_FAILED: "The dead-man cannot write its heartbeat.",
     HOLDBACK_FAILED: "The dead-man cannot block or unblock a path to the storage, or has found one open.",
     KILLED: "The guest was killed.",
-    SWITCH_UNRECORDED: "The dead-man has paused a guest without an image file until its change of disks is recorded.",
+    SWITCH_UNRECORDED: "The dead-man has paused a guest that has no barrier until its change of disks is recorded.",
     BARRIER_FAILED: "The dead-man could not note on the storage that the guest has unrecorded disks or firmware state.",
     KILL_FAILED: "The kernel refused to kill the guest.",
     STANDBY_ENDS: "The standby stops.",
