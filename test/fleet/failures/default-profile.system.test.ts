@@ -28,7 +28,7 @@ describe("with the default profile", () => {
     incident.fault();
     const hasMoved = (record: RunRecord) => executingOn(record, "roam").some((host) => host !== owner.name);
     await fleet.until("roam runs elsewhere", hasMoved, { withinMs: 60_000 });
-    expect(await incident.finish({ ended: ["roam"] })).toMatchObject({ overlapMs: 0 });
+    expect(await incident.finish({ ended: [`roam on ${owner.name}`] })).toMatchObject({ overlapMs: 0 });
     expect(() => owner.libvirtd).toThrow();
   });
 
@@ -45,7 +45,7 @@ describe("with the default profile", () => {
     await expect.poll(() => berth("explain", "guest/roam"), { timeout: 60_000 }).toContain("it has no watchdog device");
     expect(presentOn(await fleet.recorder.look(), "roam")).toEqual([owner.name]);
     await owner.powerCut();
-    await berth("confirm-dead", owner.name, "--i-have-fenced", owner.name);
-    expect(await incident.finish({ ended: ["roam"] })).toMatchObject({ overlapMs: 0 });
+    await berth("confirm-dead", owner.name, "--i-have-fenced", owner.name, "--operator", "test");
+    expect(await incident.finish({ ended: [`roam on ${owner.name}`] })).toMatchObject({ overlapMs: 0 });
   });
 });
