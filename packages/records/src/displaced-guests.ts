@@ -8,7 +8,7 @@ import type { FoundDisk } from "./disks.ts";
 import { knownPlaces } from "./former-disks.ts";
 import type { DiskPorts, PolicyPorts, PromisedDisks } from "./ports.ts";
 import { type DisplacedGuest, extended, rememberedMax } from "./record-extension.ts";
-import { type StateRecord, storageOf } from "./state-record.ts";
+import { idOf, type StateRecord, storageOf } from "./state-record.ts";
 import type { Task } from "./task.ts";
 
 type InspectionPorts = Pick<DiskPorts, "inspectDisks"> & { readonly self: HostId };
@@ -26,6 +26,11 @@ export function displacedBy(next: Successor, last: StateRecord | undefined): rea
     .filter((_, index, { length }) => index === 0 || index > length - rememberedMax);
 }
 
+/** Returns the displaced guest whose record `next` is. */
+export function returningGuest(next: Successor, last: StateRecord | undefined): DisplacedGuest | undefined {
+  return last?.extension?.displaced?.findLast((each) => hasReturned(each, next));
+}
+
 /** Equal UUIDs prove nothing, because every guest of a name whose promise states no UUID gets the same one. */
 function hasReturned({ uuid, disks, earlierDisks }: DisplacedGuest, next: Successor): boolean {
   const [first] = next.disks;
@@ -41,6 +46,7 @@ function summaryOf(record: StateRecord): DisplacedGuest {
   const isShared = [...storageOf(record), ...firmware].every(({ shared }) => shared);
   const disks = placesOf(record);
   return {
+    id: idOf(record),
     uuid,
     host,
     disks,

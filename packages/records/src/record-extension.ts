@@ -47,6 +47,8 @@ export type OffState = "stopped" | "removed" | "wanted" | "deleted";
 
 /** An earlier guest of the name, whose disks remained when another guest's record replaced its own. */
 export interface DisplacedGuest {
+  /** Release 0.5.0 drops it. */
+  readonly id?: string;
   readonly uuid: string;
   readonly host: string;
   readonly disks: readonly string[];
@@ -59,6 +61,10 @@ export interface DisplacedGuest {
 }
 
 export interface RecordExtension {
+  /** Read it with `idOf`. */
+  readonly id?: string;
+  /** Policy has removed the guest since its last run, so the next guest of this record may be another one. */
+  readonly wasRemoved?: true;
   /** The mount point of each image file, by the image's path or name. */
   readonly mounts?: Readonly<Record<string, string>>;
   /** The backing images of all disks. */

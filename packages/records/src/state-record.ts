@@ -59,3 +59,8 @@ export function isComplete({ firmware }: StateRecord): boolean {
 export function storageOf({ disks, extension }: Pick<StateRecord, "disks" | "extension">): readonly DiskFingerprint[] {
   return [...disks, ...(extension?.shares ?? [])];
 }
+
+/** A record that an earlier release has begun states no id, so every host derives the same one from it. */
+export function idOf({ uuid, extension }: Pick<StateRecord, "uuid" | "extension">): string {
+  return extension?.id ?? `${uuid}.${extension?.deletedEpoch ?? 0}`;
+}

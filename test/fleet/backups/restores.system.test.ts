@@ -129,6 +129,33 @@ test("a successor that has moved to a pool neither gets the deleted guest's back
   await backups.berth("delete blog --disks --yes");
 });
 
+test("a guest keeps its backups when another tool moves its disk, and when it is renamed", async () => {
+  const moveTo = async (file: string) => {
+    const path = `${nasPath}/${file}.qcow2`;
+    await backups.onHostOf("files", `virsh blockcopy files vda ${path} --format qcow2 --wait --pivot --transient-job`);
+    await vi.waitFor(() => backups.onAll(`grep -qF ${path} /var/lib/berth/definitions/files.definition`), soon);
+  };
+  await adopt("files", "files");
+  await backups.berth("backup create files");
+  await moveTo("interim");
+  await backups.site.sh("rm files.qcow2");
+  await backups.site.write("files", 0, 3, 1);
+  await backups.berth("backup create files");
+  await moveTo("files");
+  await backups.site.write("files", 0, 4, 1);
+  expect((await backups.list("files")).map(({ of_present_guest: isOwn }) => isOwn)).toEqual([true, true]);
+  await backups.berth("stop files --yes");
+  await backups.editPolicy('s/^\\( *\\)"files"$/\\1"archive"/; s|<name>files</name>|<name>archive</name>|');
+  await backups.berth("start archive");
+  expect(await backups.berth("backup list")).not.toContain("archive has no backup");
+  await backups.berth("stop archive --yes");
+  await backups.site.sh("rm files.qcow2");
+  await backups.berth("restore --all --yes");
+  await backups.berth("start archive");
+  expect(await backups.blocksOf("archive")).toEqual(["1 3 0"]);
+  await backups.berth("delete archive --disks --yes");
+});
+
 test("a restore that has shut its guest down needs neither the backup storage nor the recovery key", async () => {
   await adopt("safe", "safe", tpm(), "uefi");
   await mark("safe", "old");

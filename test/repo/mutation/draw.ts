@@ -14,6 +14,7 @@ export const defaultTargets = [
 
 /** The safety rules of volumes and backups, which the simulator does not run. Each of their mutants must be caught. */
 export const ruleTargets = [
+  "packages/records/src/guest-id.ts",
   "packages/records/src/replicas/volume-upkeep.ts",
   "packages/records/src/jobs/storage/{replica-repair,volume-removal}.ts",
   "packages/records/src/start/{copy-check,outdated-copy,outlived-disks,switch-check}.ts",

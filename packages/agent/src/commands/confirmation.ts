@@ -4,6 +4,7 @@
  */
 import { hash } from "node:crypto";
 import { writtenDisks } from "@berth/domain-xml";
+import { idOf } from "@berth/records/state-record";
 import { disksOf } from "@berth/records/written-disks";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
@@ -86,6 +87,7 @@ export function guestSubject(
   return {
     guest: {
       name,
+      id: record ? idOf(record) : null,
       uuid: record?.uuid ?? promised?.identity?.uuid ?? null,
       after_epoch: record?.extension?.deletedEpoch ?? promised?.identity?.deletedEpoch ?? 0,
       promised: promised !== undefined,

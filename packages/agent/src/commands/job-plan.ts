@@ -9,6 +9,7 @@ const subjectSchema = z.object({
   guest: z
     .object({
       name: z.string(),
+      id: z.string().nullable().describe("Null until the guest has a state record."),
       uuid: z.string().nullable(),
       after_epoch: z.int().describe("The last epoch of a deleted guest with the same name and UUID, or 0."),
       promised: z.boolean(),

@@ -85,6 +85,8 @@ const restored = z.object({
   dropped: z.array(text).optional(),
   /** The guest's record has newer firmware state than the backup. */
   keepsFirmware: z.boolean(),
+  /** Absent for a copy, and for a deleted guest whose backup states none. */
+  guestId: text.optional(),
 });
 
 const task = z.discriminatedUnion("kind", [

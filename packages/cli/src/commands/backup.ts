@@ -92,14 +92,18 @@ async function list(text: string | undefined, options: ListOptions, session: Ses
   if (guest !== undefined || (from ?? key) !== undefined) return;
   for (const { guest: name, excluded } of (await client.backupCoverage()).items)
     if (excluded !== null) session.note(`${name} is left out: ${excluded}.`);
-    else if (!items.some((each) => each.guest === name && each.of_present_guest))
+    else if (!items.some((each) => (each.renamed_to ?? each.guest) === name && each.of_present_guest))
       session.note(`${name} has no backup yet.`);
 }
 
 const backupView: ListView<BackupItem> = {
   kind: "BackupList",
   columns: [
-    { title: "GUEST", cell: ({ guest, of_present_guest: isPresent }) => (isPresent ? guest : `${guest} (former)`) },
+    {
+      title: "GUEST",
+      cell: ({ guest, renamed_to: name = guest, of_present_guest: isPresent }) =>
+        isPresent ? name : `${guest} (former)`,
+    },
     { title: "BACKUP", cell: ({ name }) => name },
     { title: "KIND", cell: ({ kind }) => kind },
     { title: "SIZE", cell: ({ bytes }) => formatBytes(bytes) },

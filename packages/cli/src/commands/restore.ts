@@ -85,8 +85,9 @@ async function restoreAll(request: Omit<CommandOf<"restore">, "guest">, options:
   const fleet = key && { fleet: key.fleet, foundingKey: key.foundingKey };
   const { items: backups } = await client.backupList({ from, fleet }).catch(asOwnError);
   const { items: promised } = await client.backupCoverage();
-  const hasBackup = (guest: string) => backups.some((each) => each.guest === guest);
-  for (const guest of new Set(backups.map((each) => each.guest)))
+  const backedUp = new Set(backups.map((each) => each.renamed_to ?? each.guest));
+  const hasBackup = (guest: string) => backedUp.has(guest);
+  for (const guest of backedUp)
     if (!promised.some((each) => each.guest === guest))
       session.note(`Policy does not promise ${guest}. If it was not deleted, restore it by its name.`);
   for (const { guest } of promised) if (!hasBackup(guest)) session.note(`warning: ${guest} has no backup.`, "yellow");

@@ -17,6 +17,8 @@ export interface Manifest {
   readonly version: 1;
   readonly guest: string;
   readonly uuid: string;
+  /** Absent if the guest had no record yet. Release 0.5.0 has stored none. */
+  readonly guestId?: string | undefined;
   /** Tells guests with one UUID apart, as Berth derives that from the name. It is the name of their first backup. */
   readonly series: string;
   /** Orders the backups of a UUID, whatever the clocks have shown. */
@@ -64,6 +66,8 @@ export interface Catalog {
 }
 
 export interface GuestIdentity {
+  /** Absent until the guest has a record. */
+  readonly id?: string | undefined;
   readonly uuid: string;
   /** The disks that the guest writes to now. */
   readonly disks: readonly (DiskFingerprint & { readonly place: string; readonly target: string })[];
@@ -131,7 +135,12 @@ export class GuestBackups {
     const possible = this.all.filter((backup) => backup.serial > deletedSerial || isRestored(backup));
     // A deletion that keeps the disks is followed by a rollback or by a successor, and only the file tells which.
     const markedSerial = this.all.find(({ precedesDeletion }) => precedesDeletion)?.serial ?? -1;
-    const isOwn = (backup: Backup) => (backup.serial > markedSerial ? hasDiskOf : hasFileOf)(backup, guest);
+    const isOwn = (backup: Backup) => {
+      if (backup.serial <= markedSerial) return hasFileOf(backup, guest);
+      if (backup.guestId === undefined || guest.id === undefined) return hasDiskOf(backup, guest);
+      // A guest whose record was lost has got another id, but is still on its file.
+      return backup.guestId === guest.id || hasFileOf(backup, guest);
+    };
     const { series } = possible.find((backup) => isRestored(backup) || isOwn(backup)) ?? {};
     return possible.filter((backup) => backup.series === series);
   }

@@ -149,10 +149,12 @@ export class HomeRecorder {
 
   /**
    * Makes this host the home of a guest that a restore has defined here, whichever host was its home before.
-   * @param epochFloor the epoch of a rebuild, or 0 @throws Refusal unless the guest is kept off and runs nowhere
+   * @param epochFloor the epoch of a rebuild, or 0
+   * @param id absent for a new guest
+   * @throws Refusal unless the guest is kept off and runs nowhere
    */
-  recordRestore(guest: GuestId, epochFloor: number): Task {
-    return this.#deps.queues.inTurn(guest, this.#recordRestore(guest, epochFloor));
+  recordRestore(guest: GuestId, epochFloor: number, id?: string): Task {
+    return this.#deps.queues.inTurn(guest, this.#recordRestore(guest, epochFloor, id));
   }
 
   /** Whether no host owns the guest or is about to start it. */
@@ -185,7 +187,7 @@ export class HomeRecorder {
     yield* this.#deps.writer.commitAtHome(held, extended(held, { isHistoryDetached: true }));
   }
 
-  *#recordRestore(guest: GuestId, epochFloor: number): Task {
+  *#recordRestore(guest: GuestId, epochFloor: number, id: string | undefined): Task {
     const ports = this.#ports;
     const [held, inactive] = [ports.records.get(guest), yield* ports.definition(guest, "inactive")];
     if (inactive === undefined) throw new Refusal(`${guest} is not defined here`);
@@ -202,7 +204,7 @@ export class HomeRecorder {
       renamedFrom: undefined,
       sizes: undefined,
     } as const;
-    yield* this.#deps.writer.commitRestored(extended(content, change), epochFloor);
+    yield* this.#deps.writer.commitRestored(extended(content, change), epochFloor, id);
     this.#removed.delete(guest);
     this.watch(guest);
   }

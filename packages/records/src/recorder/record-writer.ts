@@ -9,6 +9,7 @@ import {
   versionHost,
 } from "@berth/claims";
 import { displacedBy, remainingDisplaced } from "../displaced-guests.ts";
+import { identify } from "../guest-id.ts";
 import type { BasePorts } from "../ports.ts";
 import { extended } from "../record-extension.ts";
 import type { RecordStore } from "../record-store.ts";
@@ -23,6 +24,7 @@ export interface RecordWriterPorts extends BasePorts, DescribePorts, ReplicaSour
   readonly records: Pick<RecordStore, "get" | "offer">;
   /** Undefined if the hypervisor has no such domain. Fails if it does not respond or withholds passwords. */
   definition(guest: GuestId, which: "active" | "inactive"): Task<string | undefined>;
+  randomId(): string;
   publish(record: StateRecord): void;
   recordChanged(guest: GuestId): void;
 }
@@ -66,7 +68,9 @@ export class RecordWriter {
     }
     const held = ports.records.get(guest);
     const replicas = held?.replicas && { replicas: replicasOf(ports, guest).recorded };
-    const content = extended({ ...described, ...replicas }, { displaced: displacedBy(described, held) });
+    const content = extended(this.#identified({ ...described, ...replicas }, held), {
+      displaced: displacedBy(described, held),
+    });
     const next = nextStateVersion(ports.self, epoch, held, view.record?.version);
     const isOwn = held !== undefined && held.host === next.host && held.epoch === next.epoch;
     const isSame = isOwn && isSameValue({ ...held, serial: next.serial }, { ...content, ...next, applied: true });
@@ -89,7 +93,7 @@ export class RecordWriter {
     const isDeleted = described.extension?.off === "deleted";
     const displaced = isDeleted ? yield* remainingDisplaced(this.#ports, held) : displacedBy(described, held);
     if (isDeleted && this.#ports.records.get(guest) !== held) return;
-    const content = extended(described, { displaced });
+    const content = extended(this.#identified(described, held), { displaced });
     const record = { ...content, ...(replicas && { replicas }), epoch, serial, host, applied: true };
     if (!isSameValue(record, held)) yield* this.#store({ ...record, serial: serial + 1 });
   }
@@ -97,8 +101,9 @@ export class RecordWriter {
   /**
    * Stores the record of a guest that was restored here. It has the epoch of the last claim, so that the next run
    * outranks it, and a serial above any that a lost home may have reached meanwhile.
+   * @param id that of the guest which continues. Without it, the restored guest is a new one.
    */
-  *commitRestored(described: Content, epochFloor: number): Task {
+  *commitRestored(described: Content, epochFloor: number, id = this.#ports.randomId()): Task {
     const { self, records, guest: viewOf } = this.#ports;
     const [held, view] = [records.get(described.guest), viewOf(described.guest)];
     const epoch = Math.max(epochFloor, view?.claim?.epoch ?? 0);
@@ -106,9 +111,13 @@ export class RecordWriter {
     const replicas = held?.replicas?.filter(({ resource }) => placesOf(described).some((at) => at.includes(resource)));
     // A restored guest has new disks, so only its UUID shows that it has returned.
     const displaced = displacedBy(described, held).filter(({ uuid }) => uuid !== described.uuid);
-    const content = extended(described, { displaced });
+    const content = extended(described, { displaced, id, wasRemoved: undefined });
     const version = { ...next, serial: next.serial + unseenSerials };
     yield* this.#store({ ...content, ...(replicas?.length && { replicas }), ...version, applied: true });
+  }
+
+  #identified(described: Content, held: StateRecord | undefined): Content {
+    return extended(described, identify(described, held, this.#ports.randomId));
   }
 
   /** Persists the record before publishing it: after a crash, the voters must not name a record that no host has. */
@@ -168,7 +177,8 @@ export class RecordWriter {
   *#describeDefined(guest: GuestId): Task<Content | undefined> {
     const inactive = yield* this.#ports.definition(guest, "inactive");
     if (inactive === undefined) return undefined;
-    return (yield* describe(this.#ports, guest, { inactive, active: undefined })).content;
+    const { content } = yield* describe(this.#ports, guest, { inactive, active: undefined });
+    return this.#identified(content, undefined);
   }
 }
 

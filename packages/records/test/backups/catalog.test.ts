@@ -15,6 +15,20 @@ describe("a guest's backups", () => {
     expect([own({ deletedEpoch: 3 }), own({ deletedEpoch: 2 })]).toEqual([0, 1]);
   });
 
+  test("are found by its id wherever its disks are, and a path counts for nothing against an id", () => {
+    const count = (guest: Partial<GuestIdentity>, more: Partial<Backup> = {}) =>
+      new GuestBackups([backup(1, undefined, { guestId: "a", ...more })]).of({ ...db, ...guest }).length;
+    const [elsewhere, replaced] = [{ place: "/srv/copy" }, { shared: false }].map((change) => ({
+      disks: [{ ...disk, ids: ["inode 2"], ...change }],
+    }));
+    expect(count({ id: "a", ...elsewhere })).toBe(1);
+    expect(count({ id: "a", ...elsewhere }, { precedesDeletion: true })).toBe(0);
+    expect([count({ id: "b", ...replaced }), count({ id: "b", ...elsewhere, earlierPlaces: [disk.place] })]).toEqual([
+      0, 0,
+    ]);
+    expect(count({ id: "b" })).toBe(1);
+  });
+
   test("do not pass to a successor that has moved from the same path, or has the old disk as a further one", () => {
     const other = { ...disk, place: "/srv/other.qcow2" };
     expect(own({ disks: [other], earlierPlaces: [disk.place], deletedEpoch: 3 })).toBe(0);

@@ -418,6 +418,7 @@ describe("a record's content", () => {
   it("names the disks, and the firmware state with its digest", () => {
     expect(running().records.get("db1")).toEqual({
       ...record({ epoch: 4, xml: domainXml(), applied: true }),
+      extension: { id: "id 1" },
       disks: [
         {
           target: "vda",

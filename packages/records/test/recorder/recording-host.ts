@@ -61,6 +61,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     read: new Set<string>(),
     watches: new Map<() => void, readonly string[]>(),
   };
+  let ids = 0;
   const failIf = (part: Part) => {
     if (world.failing.has(part)) throw new Error(`${part} fails`);
   };
@@ -118,6 +119,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
       }),
     appliedPolicy: () => world.applied,
     digest: (text) => `${text.length}`,
+    randomId: () => `id ${++ids}`,
     ownAddresses: () => ["192.0.2.1"],
     *inspectDisks(sources) {
       if (world.inspectMs > 0) yield* sleep(time.timers, world.inspectMs);

@@ -177,6 +177,8 @@ function policyPorts(known: Readonly<HostKnowledge>) {
     appliedPolicy: () => undefined,
     setAppliedPolicy: () => {},
     ownAddresses: () => [],
+    // No decision of the simulated fleet reads an id, so a draw from its seed would only change its runs.
+    randomId: () => crypto.randomUUID(),
     digest: (text: string) => text,
   };
 }

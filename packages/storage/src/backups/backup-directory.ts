@@ -24,6 +24,7 @@ const manifestSchema = z.object({
   version: z.literal(1),
   guest: z.string().min(1).max(256),
   uuid: z.guid(),
+  guestId: z.string().max(128).optional(),
   series: backupName,
   serial: count,
   createdMs: count.max(8e15),

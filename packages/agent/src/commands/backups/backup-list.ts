@@ -30,18 +30,20 @@ export async function listBackups(
   const holders = new Map<string, string | undefined>();
   const holderOf = (uuid: string) => {
     if (!holders.has(uuid)) holders.set(uuid, store.nameOf(uuid));
-    return identityOf(holders.get(uuid));
+    return holders.get(uuid);
   };
   const lastOfEach = ([uuid, backups]: [string, GuestBackups]) =>
-    backups.byOwner(holderOf(uuid)).flatMap(([last]) => last ?? []);
+    backups.byOwner(identityOf(holderOf(uuid))).flatMap(([last]) => last ?? []);
   const chosen =
     guest === undefined
       ? [...byUuid].flatMap(lastOfEach).sort((a, b) => a.guest.localeCompare(b.guest) || a.serial - b.serial)
       : backupsNamed(catalog, { guest, identity: identityOf(guest) }).toReversed();
   return chosen.map((backup: Backup): BackupItem => {
     const backups = byUuid.get(backup.uuid) as GuestBackups;
-    const [problem = null, present] = [backups.problemOf(backup), identityOf(guest ?? backup.guest)];
-    const identity = present?.uuid === backup.uuid ? present : holderOf(backup.uuid);
+    const [problem = null, named] = [backups.problemOf(backup), guest ?? backup.guest];
+    const holder = identityOf(named)?.uuid === backup.uuid ? named : holderOf(backup.uuid);
+    const identity = identityOf(holder);
+    const isPresent = identity !== undefined && backups.isOf(identity, backup);
     return {
       guest: backup.guest,
       name: backup.name,
@@ -50,7 +52,8 @@ export async function listBackups(
       bytes: Object.values(backup.files).reduce((sum, { bytes }) => sum + bytes, 0),
       state: problem !== null ? "damaged" : backups.isVerified(backup) ? "verified" : "unverified",
       problem,
-      of_present_guest: identity !== undefined && backups.isOf(identity, backup),
+      of_present_guest: isPresent,
+      ...(isPresent && holder !== backup.guest && { renamed_to: holder }),
       left_out: backup.leftOut,
       path: directory.pathOf(backup),
     };

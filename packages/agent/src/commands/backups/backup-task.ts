@@ -143,6 +143,7 @@ async function run(subject: Subject, control: TaskControl): Promise<readonly str
       version: 1,
       guest,
       uuid: folder.uuid,
+      guestId: identity.id,
       series: backups.of(identity)[0]?.series ?? folder.name,
       serial: backups.nextSerial,
       createdMs,

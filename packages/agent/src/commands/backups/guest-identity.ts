@@ -6,7 +6,7 @@ import { parseMetaTag } from "@berth/policy";
 import type { GuestIdentity } from "@berth/records/backups/catalog";
 import { leftPlaces } from "@berth/records/former-disks";
 import type { StartCheck } from "@berth/records/start/start-check";
-import type { StateRecord } from "@berth/records/state-record";
+import { idOf, type StateRecord } from "@berth/records/state-record";
 import { disksOf, uuidIn } from "@berth/records/written-disks";
 import type { HostContext } from "../../core/host-context.ts";
 
@@ -69,6 +69,7 @@ function ofRecord(record: StateRecord): KnownGuest {
   const parse = parseXml(xml);
   const disks = record.disks.map(({ source: { place }, ...fingerprint }) => ({ ...fingerprint, place }));
   return {
+    id: idOf(record),
     uuid,
     xml,
     disks,

@@ -19,6 +19,7 @@ import { isSharedPath } from "@berth/host-policy/shared-path";
 import { formatBytes } from "@berth/model";
 import type { BackedUpDisk } from "@berth/records/backups/catalog";
 import { hasNewerFirmware, presentTargets } from "@berth/records/backups/restore-rules";
+import { idOf } from "@berth/records/state-record";
 import { uuidIn } from "@berth/records/written-disks";
 import type { Pool } from "@berth/runtime/config/pool";
 import { imageFiles } from "@berth/storage";
@@ -106,6 +107,7 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
   }
   const oldDisks = ifLost || present === undefined ? [] : await describeOldDisks(subject, present, images);
   const created = [...(creation.paths ?? []), ...(creation.places ?? [])];
+  const guestId = record ? idOf(record) : mode === "copy" ? undefined : backup.guestId;
   const isEncrypted = destinations.some(({ element }) => element !== undefined && hasEncryptedImage(element));
   return {
     ...creation,
@@ -117,7 +119,9 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
       ...(restores === "everything" ? backup.leftOut : [`The disks of ${guest} have survived, and stay as they are.`]),
       ...(keepsFirmware && saved.firmware.length > 0 ? [`${guest} keeps its recorded firmware state.`] : []),
     ],
-    ...(restores !== "nothing" && { restored: { xml: writeXml(definition), left, keepsFirmware, dropped: [...lost] } }),
+    ...(restores !== "nothing" && {
+      restored: { xml: writeXml(definition), left, keepsFirmware, dropped: [...lost], guestId },
+    }),
     async run(control) {
       if (restores !== "everything") throw refusal(`the disks of ${guest} have reappeared, so nothing was done`);
       if (!keepsFirmware) await deps.backups.firmware.fetch(subject.jobId, task.source);

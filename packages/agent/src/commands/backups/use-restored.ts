@@ -109,7 +109,7 @@ async function switchGuest(
       sentences.push(`${kept} on ${deps.home.self} has the former ${firmwareNames[location.kind]}.`);
   }
   job.check();
-  await promiseOf(home.recordRestore(guest, deps.rebuild.keeper.epochFloor(guest, "quorum") ?? 0));
+  await promiseOf(home.recordRestore(guest, deps.rebuild.keeper.epochFloor(guest, "quorum") ?? 0, task.guestId));
   // No claim names the record of a guest that is off, so another host could otherwise start it on its old disks.
   await subject.until("the other hosts have not got the guest's record", async () => {
     const record = deps.records.get(guest);

@@ -13,6 +13,8 @@ export interface BackupItem {
   readonly problem: string | null;
   /** False if the guest was deleted, or another one has its name now. */
   readonly of_present_guest: boolean;
+  /** The present name of the guest, if it has been renamed since. */
+  readonly renamed_to?: string | undefined;
   readonly left_out: readonly string[];
   readonly path: string;
 }

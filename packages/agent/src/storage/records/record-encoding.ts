@@ -20,6 +20,7 @@ const base = identified.extend({
   digest: text.exactOptional(),
 });
 const displaced = z.object({
+  id: text.exactOptional(),
   uuid: text,
   host: text,
   disks: texts,
@@ -36,6 +37,8 @@ const size = z.object({
   isShort: flag,
 });
 const extensionSchema: z.ZodType<RecordExtension & { readonly sizesOf?: string }> = z.looseObject({
+  id: text.exactOptional(),
+  wasRemoved: flag,
   mounts: z.record(text, text).exactOptional(),
   bases: z.array(base).exactOptional(),
   sizes: z.record(text, size).exactOptional(),

@@ -72,6 +72,7 @@ export class StateRecorder implements Service {
       appliedPolicy: (uuid) => applied.get(uuid),
       digest: (text) => hash("sha256", text, "base64"),
       ownAddresses: ownIpAddresses,
+      randomId: () => crypto.randomUUID(),
       runningJobs: (guest) =>
         taskOf(async () => {
           const jobs = (await hypervisors.of(guest)).histories?.jobs(guest);
