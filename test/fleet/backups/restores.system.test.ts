@@ -145,7 +145,7 @@ test("a guest keeps its backups when another tool moves its disk, and when it is
   await backups.site.write("files", 0, 4, 1);
   expect((await backups.list("files")).map(({ of_present_guest: isOwn }) => isOwn)).toEqual([true, true]);
   await backups.berth("stop files --yes");
-  await backups.editPolicy('s/^\\( *\\)"files"$/\\1"archive"/; s|<name>files</name>|<name>archive</name>|');
+  await backups.editPolicy('s/^ *"files"$/"archive"/; s|<name>files</name>|<name>archive</name>|');
   await backups.berth("start archive");
   expect(await backups.berth("backup list")).not.toContain("archive has no backup");
   await backups.berth("stop archive --yes");
