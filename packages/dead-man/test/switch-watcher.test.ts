@@ -9,7 +9,7 @@ import { firmwareStamp, removeWatch, writeWatch } from "../src/switches/watch-fi
 
 const soon = { timeout: 20_000 };
 
-async function watching(hasAgent = true) {
+async function watching(hasAgent = true, change = changeBarrier) {
   const runDir = testDirectory();
   const [storage, variables] = [join(runDir, "storage"), join(runDir, "variables")];
   const image = join(storage, "db's disk");
@@ -36,7 +36,7 @@ async function watching(hasAgent = true) {
     suspends.push(guest);
     setStatus("", "paused");
   };
-  const ports = { mayExecute: () => true, hasAgent: () => hasAgent, suspend, changeBarrier, log };
+  const ports = { mayExecute: () => true, hasAgent: () => hasAgent, suspend, changeBarrier: change, log };
   const watcher = new SwitchWatcher({ runDir, statusDirectory: runDir, ...ports });
   watcher.start();
   onTestFinished(() => watcher.stop());
@@ -109,4 +109,18 @@ test("a guest stays paused for as long as the barrier of its switch cannot be wr
   mkdirSync(join(runDir, "lost"));
   writeFileSync(image, "");
   await expect.poll(() => watcher.paused, soon).toEqual([]);
+});
+
+test("an open job does not cover a switch that begins without an agent", async () => {
+  const { beginCopy, confirm, barrier } = await watching(false);
+  await confirm(2, { isInOwnJob: true });
+  beginCopy();
+  await expect.poll(barrier, soon).toMatchObject({ record: { serial: 2 }, switches: [{ to: "/copy" }] });
+});
+
+test("a guest pauses if the write of its barrier hangs", async () => {
+  const { confirm, suspends } = await watching(false, () => new Promise(() => {}));
+  const version = { epoch: 1, serial: 2, host: "h1" };
+  await confirm(2, { records: [{ version, disks: [{ target: "vda", place: "/former" }], image: "/former" }] });
+  await expect.poll(() => suspends, soon).toEqual(["db"]);
 });

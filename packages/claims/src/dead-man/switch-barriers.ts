@@ -99,7 +99,7 @@ export function wantedBarriers(
 /**
  * Whether the guest writes to a disk that a successor would miss, and no barrier says so. It must then stay paused until
  * the fleet has recorded the change.
- * @param hasBarrierFailed the storage has refused the last write of a barrier
+ * @param hasBarrierFailed the storage has refused the last write of a barrier, or does not respond to it
  */
 export function hasUnmarkedSwitch(
   { isInOwnJob, records }: SwitchWatch,
@@ -111,6 +111,13 @@ export function hasUnmarkedSwitch(
   const isUnmarked = ({ disks, image, isSwitching }: WatchedRecord) =>
     disks.length > 0 && (image === undefined || hasBarrierFailed) && isSwitching !== true;
   return !isInOwnJob && records.some((record) => isUnmarked(record) && isOutdated(record));
+}
+
+/** Whether a snapshot, a block job or an attachment has begun between two readings. Without an agent, it is no job's. */
+export function beginsSwitch(before: LiveDisks, after: LiveDisks): boolean {
+  if (before.isSnapshotting) return false;
+  const imagesOf = ({ disks }: LiveDisks) => disks.flatMap(({ place, mirror }) => [place, mirror ?? place]);
+  return after.isSnapshotting || imagesOf(after).some((image) => !imagesOf(before).includes(image));
 }
 
 function attachedSince({ targets }: WatchedRecord, live: LiveDisks): DiskSwitch[] {

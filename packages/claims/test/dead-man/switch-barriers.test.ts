@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import {
+  beginsSwitch,
   hasUnmarkedSwitch,
   type LiveDisks,
   liveDisksIn,
@@ -117,4 +118,15 @@ describe("a guest without an image file", () => {
 
 test("a guest whose barrier cannot be written must pause after a switch", () => {
   expect([on("/a"), on("/b")].map((live) => hasUnmarkedSwitch(watch(), live, true))).toEqual([false, true]);
+});
+
+test.each([
+  ["a snapshot", on("/a"), on("/a", {}, true), true],
+  ["a snapshot that was not seen in progress", on("/a"), on("/b"), true],
+  ["a block job", on("/a"), on("/a", { mirror: "/b" }), true],
+  ["no change", on("/a"), on("/a"), false],
+  ["the end of a snapshot", on("/a", {}, true), on("/b"), false],
+  ["the pivot of a block job", on("/a", { mirror: "/b" }), on("/b"), false],
+])("only a new switch counts as begun: %s", (_, before, after, expected) => {
+  expect(beginsSwitch(before, after)).toBe(expected);
 });

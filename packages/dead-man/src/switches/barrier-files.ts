@@ -13,7 +13,7 @@ process.getBuiltinModule("node:child_process").execFile("sh", workerData, (error
 const script = `
 change='if [ -z "$2" ]; then rm -f -- "$1"; else umask 022; printf "%s\\n" "$2" > "$1.new"; sync "$1.new"; mv -f "$1.new" "$1"; fi
   sync "$(dirname "$1")"'
-sh -ec "$change" sh "$2" "$3" 2> /dev/null ||
+sh -ec "$change" sh "$2" "$3" ||
   setpriv $(stat -L -c '--reuid=%u --regid=%g' "$1") --clear-groups sh -ec "$change" sh "$2" "$3"
 `;
 

@@ -5,6 +5,7 @@
 import { type FSWatcher, mkdirSync, watch } from "node:fs";
 import { join } from "node:path";
 import {
+  beginsSwitch,
   type GuestId,
   hasUnmarkedSwitch,
   type LiveDisks,
@@ -91,6 +92,9 @@ class WatchedSwitches {
   readonly #placed = new Map<string, string>();
   #isWriting = false;
   #hasFailed = false;
+  #isWriteLate = false;
+  /** Somebody else has begun a switch while one of Berth's jobs was open. */
+  #hasForeignSwitch = false;
   #isStopped = false;
 
   constructor(deps: WatcherDependencies, initial: SwitchWatch) {
@@ -109,7 +113,8 @@ class WatchedSwitches {
       clearTimeout(this.#firmwareTimer);
       [this.#firmwareTimer, this.#overdueStamp] = [undefined, undefined];
     }
-    this.#watch = next;
+    this.#hasForeignSwitch &&= next.isInOwnJob;
+    this.#watch = { ...next, isInOwnJob: next.isInOwnJob && !this.#hasForeignSwitch };
     const before = this.#firmwareWatchers;
     this.#firmwareWatchers = watchAll(next.firmware, () => this.#onFirmwareChanged());
     for (const watcher of before) watcher.close();
@@ -121,9 +126,10 @@ class WatchedSwitches {
     if (this.#isStopped) return;
     const status = readOrUndefined(join(this.#deps.statusDirectory, `${this.name}.xml`));
     const isOwn = status?.includes(`<uuid>${this.#watch.uuid}</uuid>`) === true;
-    if (isOwn) this.#live = liveDisksIn(status);
+    if (isOwn) this.#noteDisks(liveDisksIn(status));
     const isRunning = isOwn && status.includes("<domstatus state='running'");
-    this.pause.update(this.#watch, hasUnmarkedSwitch(this.#watch, this.#live, this.#hasFailed), isRunning);
+    const isUnmarked = hasUnmarkedSwitch(this.#watch, this.#live, this.#hasFailed || this.#isWriteLate);
+    this.pause.update(this.#watch, isUnmarked, isRunning);
     void this.#converge();
   }
 
@@ -132,6 +138,14 @@ class WatchedSwitches {
     this.pause.stop();
     clearTimeout(this.#firmwareTimer);
     for (const watcher of this.#firmwareWatchers) watcher.close();
+  }
+
+  #noteDisks(live: LiveDisks): void {
+    if (this.#watch.isInOwnJob && beginsSwitch(this.#live, live) && !this.#deps.hasAgent()) {
+      this.#hasForeignSwitch = true;
+      this.#watch = { ...this.#watch, isInOwnJob: false };
+    }
+    this.#live = live;
   }
 
   #onFirmwareChanged(): void {
@@ -157,6 +171,10 @@ class WatchedSwitches {
     if (image === undefined) return;
     this.#isWriting = true;
     const barrier = wanted.get(image);
+    const lateTimer = setTimeout(() => {
+      this.#isWriteLate = true;
+      this.readStatus();
+    }, recordingMs);
     try {
       await this.#deps.changeBarrier(image, barrier);
       if (barrier === undefined) this.#placed.delete(image);
@@ -170,7 +188,9 @@ class WatchedSwitches {
       this.readStatus();
       await new Promise((resolve) => setTimeout(resolve, retryMs).unref());
     }
+    clearTimeout(lateTimer);
     this.#isWriting = false;
+    this.#isWriteLate = false;
     this.readStatus();
   }
 }

@@ -36,7 +36,7 @@ const pauseReasons: Readonly<Partial<Record<NonNullable<GuestObservation["cause"
 export function staysPaused(context: ControllerContext, g: GuestState, now: Now): boolean {
   if (staysPausedForJob(context, g)) return true;
   if (context.here.unrecorded.includes(g.guest)) {
-    setPhase(g, "starting", "paused until a quorum has recorded its change of disks");
+    setPhase(g, "suspended", "paused until a quorum has recorded its change of disks");
     context.wakeGuest(g, now.bootMs + heartbeatMs / 2);
     return true;
   }
