@@ -154,7 +154,7 @@ describe.each(["bookworm", "trixie"] as const)("a host with Debian %s", { timeou
   it("is disarmed by a removal that leaves the guest running", async () => {
     await host.must(install("berth"));
     await expect.poll(armed, patience).toBe(both);
-    await undisturbed(() => host.must("dpkg -P berth"), "");
+    await undisturbed(() => host.must("berth fleet leave --operator test && dpkg -P berth"), "");
     expect(await output("systemctl list-units --no-legend --all 'berth-*'")).toBe("");
   });
 
