@@ -134,8 +134,26 @@ async function failOverFromIsolated(bed: Testbed, owner: Host): Promise<void> {
   await checkData(bed, otherThan(owner));
   await checkPinned();
   await bed.heal();
+  const mustReboot = await holdsWritesBack(bed, owner);
+  if (mustReboot) {
+    console.log(`${owner} holds writes back, and is rebooted`);
+    await until(`${owner} asks for its reboot`, async () =>
+      (await berth(bed, owner, "status")).includes("starts no guests until it has rebooted"),
+    );
+    // The paths are open again in the network, so only the block has kept a late write away.
+    await checkData(bed, otherThan(owner));
+    await checkPinned();
+    await bed.powerCut(owner);
+    await bed.powerOn(owner);
+  }
   await settleOn(bed, otherThan(owner));
-  await checkPinned();
+  if (!mustReboot) await checkPinned();
+}
+
+/** A host does so if its storage hangs, and also if it is too slow to pause its guest in time. */
+async function holdsWritesBack(bed: Testbed, host: Host): Promise<boolean> {
+  const [status] = (await clientOf(bed, host).status()).items;
+  return status?.findings.some(({ code }) => code === "WRITES_HELD_BACK") === true;
 }
 
 /** The host loses its peers and its storage while a write is in flight, and may resend that write when they return. */
