@@ -77,8 +77,8 @@ function* examine(
   if (format === "raw" && !isForeign) return {};
   const file: ImageFile = { path, inode, stamp, format };
   const layout = yield* ports.readImage(file, isForeign);
-  if (layout.is === "unknown") return { problem: `cannot be checked: ${layout.why}`, isUnknown: true };
-  if (layout.is !== "read") return {};
+  if (layout.is !== "read")
+    return layout.is === "unknown" ? { problem: `cannot be checked: ${layout.why}`, isUnknown: true } : {};
   const { shortfall, isUnfinished, backing } = layout;
   // A crash can leave the weaker signs too, so they count only if something other than the guest has written the file.
   if (shortfall !== undefined && (isForeign || !(shortfall.mayBeUnsynced || size?.isShort)))

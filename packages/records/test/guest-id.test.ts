@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { identify } from "../../src/guest-id.ts";
-import type { RecordExtension } from "../../src/record-extension.ts";
-import { idOf, type StateRecord } from "../../src/state-record.ts";
-import { file, running, stopped } from "./recorded-guest.ts";
-import { domainXml, recordingHost } from "./recording-host.ts";
+import { identify } from "../src/guest-id.ts";
+import type { RecordExtension } from "../src/record-extension.ts";
+import { idOf, type StateRecord } from "../src/state-record.ts";
+import { file, running, stopped } from "./recorder/recorded-guest.ts";
+import { domainXml, recordingHost } from "./recorder/recording-host.ts";
 
 const disk = (place: string, ids = [place]) => ({ source: { place }, backing: [], ids, shared: true });
 const record = (extension: RecordExtension, disks = [disk("/a")], uuid = "u") =>
