@@ -31,7 +31,7 @@ export function killIfDrained(pid: number): void {
 }
 
 function hasStopped(thread: string): boolean {
-  return /\) [TtZX] [^)]*$/.test(readOrUndefined(`${thread}/stat`) ?? ") X ");
+  return /\) [TtZX] [^)]*$/.test(readOrUndefined(`${thread}/stat`) ?? "");
 }
 
 function onlyReads(thread: string): boolean {
