@@ -1,6 +1,6 @@
 /**
- * Keeps the barriers of `switch-barriers.ts` on the guests' storage. libvirt sends no event before a switch, but it
- * rewrites a guest's status file when a snapshot or a block job begins.
+ * Keeps the barriers of `switch-barriers.ts` on the guests' storage, and pauses a guest whose switch has none. libvirt
+ * sends no event before a switch, but it rewrites a guest's status file when a snapshot or a block job begins.
  */
 import { type FSWatcher, mkdirSync, watch } from "node:fs";
 import { join } from "node:path";
