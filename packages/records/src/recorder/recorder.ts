@@ -1,14 +1,24 @@
 /** Records an owned guest's definition, disks and firmware state at each start and after each change. */
 
-import { type GuestId, liveDisksIn, type RecordedReplicas, switchesOf, versionHost } from "@berth/claims";
+import {
+  type DiskSwitch,
+  type GuestId,
+  liveDisksIn,
+  type RecordedReplicas,
+  type SwitchBarrier,
+  switchesOf,
+  versionHost,
+} from "@berth/claims";
 import { reasonOf } from "@berth/model/reason-of";
 import type { HistoryPorts } from "../ports.ts";
 import { type ExtensionChange, extended, type GuestHistory } from "../record-extension.ts";
 import type { RecordStore } from "../record-store.ts";
 import { Refusal } from "../refusal.ts";
 import { isSameValue } from "../same-value.ts";
-import type { RecordedFirmware } from "../state-record.ts";
-import { attempt, immediately, run, type Task, TaskQueues, within } from "../task.ts";
+import { finishedSwitches, showsMerge } from "../start/switch-check.ts";
+import type { RecordedFirmware, StateRecord } from "../state-record.ts";
+import { attempt, run, type Task, TaskQueues, within } from "../task.ts";
+import { disksOf } from "../written-disks.ts";
 import { type Content, describe } from "./describe.ts";
 import type { RunningJobs } from "./describe-images.ts";
 import { finalSizes, resizedGuests } from "./describe-sizes.ts";
@@ -28,6 +38,7 @@ export interface RecorderPorts extends HomePorts, GatePorts, HistoryPorts {
   /** The dead-man's watch for unrecorded changes. Absent where no dead-man can see a guest's disks. */
   readonly switches?: {
     isInOwnJob(guest: GuestId): boolean;
+    barriers(record: StateRecord): Task<ReadonlyMap<string, SwitchBarrier | undefined>>;
     firmwareStamp(guest: GuestId): Task<string | undefined>;
     onRecorded(guest: GuestId, recording: Recording): void;
   };
@@ -151,12 +162,6 @@ export class Recorder {
     if (this.#isRecorded(guest)) this.#merged.set(guest, {});
   }
 
-  /** Records the definition of a guest that is off, and that had left its recorded overlay by a block commit. */
-  *recordMerge(guest: GuestId): Task {
-    this.onMerged(guest);
-    yield* this.#tryRecord(guest, "change");
-  }
-
   /** Drops outdated and incomplete cache entries. The caller then requests a recording of every promised guest. */
   tick(): void {
     for (const guest of this.#incomplete) this.#inputs.delete(guest);
@@ -184,12 +189,10 @@ export class Recorder {
     yield* this.#gate.recordPaused(guest);
   }
 
-  /** Ends once the guest's recordings that have begun or are queued have ended. */
-  awaitRecordings(guest: GuestId): Task {
-    return this.#queues.inTurn(
-      guest,
-      immediately(() => {}),
-    );
+  /** Ends once the record has what this host knows of the guest's last run, which a crash or a power cut may have ended. */
+  *recordLastRun(guest: GuestId): Task {
+    const finished = yield* this.#queues.inTurn(guest, this.#finishedSwitches(guest));
+    if (finished.length > 0) yield* this.#tryRecord(guest, "change");
   }
 
   /**
@@ -263,7 +266,11 @@ export class Recorder {
       occasion,
     );
     if (found === undefined) return;
-    const wasMerging = merged !== undefined || this.#ports.records.get(guest)?.extension?.isCommitting === true;
+    // A new record ends the barriers of the last one, so it must take over what they say.
+    const finished = found.isLive || occasion === "surrender" ? [] : yield* this.#finishedSwitches(guest, occasion);
+    const held = this.#ports.records.get(guest);
+    const wasMerging =
+      merged !== undefined || (held !== undefined && (held.extension?.isCommitting || showsMerge(finished, held)));
     const read = wasMerging && occasion !== "surrender" ? { ...found, active: found.active ?? found.inactive } : found;
     const jobs = read.active?.includes("<disk ") === true ? yield* this.#ports.runningJobs(guest) : undefined;
     const inputs = { ...read, jobs, history: occasion === "surrender" ? {} : yield* this.history.read(guest) };
@@ -285,7 +292,9 @@ export class Recorder {
       // The release then requires a record that tells the next owner to ask this host for later changes.
       const isKeptOff = !inputs.isLive && occasion !== "change" && this.home.isKeptOff(guest);
       const stopped = isKeptOff && ({ off: "stopped", ...(yield* this.#finalSizes(described, occasion)) } as const);
-      const switching = occasion !== "surrender" && { switching: this.#switching(described, inputs.active) };
+      const switching = occasion !== "surrender" && {
+        switching: inputs.isLive ? this.#switching(described, inputs.active) : missedSwitches(finished, described),
+      };
       const content = extended(described, { ...inputs.history, ...hasRun, ...stopped, ...switching });
       if (isIncomplete) this.#incomplete.add(guest);
       if (inputs.isLive) this.#watch(guest, changing);
@@ -298,6 +307,14 @@ export class Recorder {
       this.#inputs.delete(guest);
       throw error;
     }
+  }
+
+  /** Reads no barrier at the end of a run that this agent has watched, because its storage may hang. */
+  *#finishedSwitches(guest: GuestId, occasion?: Occasion): Task<readonly DiskSwitch[]> {
+    const { records, switches, self } = this.#ports;
+    const held = records.get(guest);
+    if (switches === undefined || held?.applied !== true || held.host !== versionHost(self)) return [];
+    return finishedSwitches(held, occasion === "end of run" ? [] : (yield* switches.barriers(held)).values());
   }
 
   #switching({ guest, disks }: Content, active: string | undefined): ExtensionChange["switching"] {
@@ -361,4 +378,9 @@ export class Recorder {
     this.#problems.delete(guest);
     this.#inputs.delete(guest);
   }
+}
+
+/** Returns the switches that the definition lacks, so that it would start on an image that the guest has left. */
+function missedSwitches(finished: readonly DiskSwitch[], { xml }: Content): readonly DiskSwitch[] {
+  return finished.filter(({ from }) => disksOf(xml).some(({ source }) => source.place === from));
 }

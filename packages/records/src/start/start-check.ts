@@ -34,7 +34,7 @@ import { outdatedCopy } from "./outdated-copy.ts";
 import { outlivedDiskObstacle } from "./outlived-disks.ts";
 import { type ReceivedDisks, withFlatCopies, withReceivedDisks } from "./received-disks.ts";
 import { awaitHome, awaitRecords, type WaitPorts } from "./record-waits.ts";
-import { isInForce, showsMerge, switchObstacle } from "./switch-check.ts";
+import { isInForce, switchObstacle } from "./switch-check.ts";
 
 export interface StartCheckPorts
   extends WaitPorts,
@@ -396,14 +396,6 @@ export class StartCheck {
     if (obstacle === undefined) this.#refused.delete(guest);
     else this.#refused.set(guest, { xml, recorded: record?.xml, stated: ports.statedXml(guest), untilMs });
     return { obstacle: obstacle?.why };
-  }
-
-  /** Whether this host has merged an overlay of the guest's last run, and has failed before it could record that. */
-  *hasUnrecordedMerge(guest: GuestId): Task<boolean> {
-    const [{ barriers }, record] = [this.#ports, this.recordOf(guest)];
-    if (barriers === undefined || record?.applied !== true || record.disks.every(({ backing }) => backing.length === 0))
-      return false;
-    return [...(yield* barriers.read(record)).values()].some((barrier) => barrier && showsMerge(barrier, record));
   }
 
   /**

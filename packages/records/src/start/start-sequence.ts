@@ -21,8 +21,7 @@ export interface StartSequencePorts extends Pick<DiskPorts, "installFirmware"> {
   readonly records: Pick<RecordStore, "markApplied" | "earlierFirmware">;
   readonly recorder: {
     recordStart(guest: GuestId): Task;
-    recordMerge?(guest: GuestId): Task;
-    awaitRecordings(guest: GuestId): Task;
+    recordLastRun(guest: GuestId): Task;
     readonly home: Pick<HomeRecorder, "record" | "isOffAtHome" | "aboutToDefine">;
     readonly history: { restore(record: StoredRecord): Task };
   };
@@ -130,10 +129,7 @@ export class StartSequence {
       yield* ports.recorder.home.record(guest);
       yield* startCheck.awaitHome(guest);
     }
-    // A restarted agent may be recording the end of the last run, and with it a definition that no record has yet.
-    yield* ports.recorder.awaitRecordings(guest);
-    if (ports.recorder.recordMerge && (yield* startCheck.hasUnrecordedMerge(guest)))
-      yield* ports.recorder.recordMerge(guest);
+    yield* ports.recorder.recordLastRun(guest);
     const record = startCheck.recordOf(guest);
     // The host that made the record may have a newer definition than it could record before a crash.
     const mayBeNewer = record?.applied === true || startCheck.hasSurvivingDomain?.(guest) === true;

@@ -1,5 +1,5 @@
 /** Keeps a guest from starting on an image that its last owner may have left, or without its last firmware state. */
-import { compareStateVersions, type SwitchBarrier, versionHost } from "@berth/claims";
+import { compareStateVersions, type DiskSwitch, type SwitchBarrier, versionHost } from "@berth/claims";
 import type { WrittenDisk } from "@berth/domain-xml";
 import type { StateRecord } from "../state-record.ts";
 
@@ -30,8 +30,13 @@ export function switchObstacle(
   return `its UEFI variables or TPM state changed on ${host} after the last record; the data is on ${host}`;
 }
 
+/** Returns the switches that were seen to finish after the record's disks were described. */
+export function finishedSwitches(record: StateRecord, barriers: Iterable<SwitchBarrier | undefined>): DiskSwitch[] {
+  const marked = [...barriers].flatMap((barrier) => (barrier && isInForce(barrier, record) ? barrier.switches : []));
+  return [...(record.extension?.switching ?? []), ...marked].filter(({ isDone }) => isDone);
+}
+
 /** Whether the guest was seen on a backing image of a recorded disk, which only a finished block commit explains. */
-export function showsMerge(barrier: SwitchBarrier, record: StateRecord): boolean {
-  const isBase = (place = "") => record.disks.some(({ backing }) => backing.includes(place));
-  return isInForce(barrier, record) && barrier.switches.some(({ to, isDone }) => isDone && isBase(to));
+export function showsMerge(finished: readonly DiskSwitch[], { disks }: StateRecord): boolean {
+  return finished.some(({ to = "" }) => disks.some(({ backing }) => backing.includes(to)));
 }

@@ -110,7 +110,7 @@ export function rebuiltHost(self: string, backup?: SavedGuests, surviving?: Stor
     records,
     recorder: {
       recordStart: nothing,
-      awaitRecordings: nothing,
+      recordLastRun: nothing,
       home: { record: nothing, aboutToDefine: nothing, isOffAtHome: () => false },
       history: { restore: nothing },
     },

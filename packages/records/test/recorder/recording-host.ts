@@ -1,4 +1,4 @@
-import type { Configuration, GuestView, HostEvent } from "@berth/claims";
+import type { Configuration, GuestView, HostEvent, SwitchBarrier } from "@berth/claims";
 import type { FoundDisk } from "../../src/disks.ts";
 import type { ImageReading } from "../../src/image-sizes.ts";
 import type { LogEntry, PromisedDisks } from "../../src/ports.ts";
@@ -50,6 +50,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     promisedUuid: undefined as string | undefined,
     history: undefined as GuestHistory | undefined,
     jobs: undefined as RunningJobs | undefined,
+    barrier: undefined as SwitchBarrier | undefined,
   };
   const seen = {
     steps: [] as string[],
@@ -111,6 +112,12 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     readImage: ({ path }) => immediately(() => world.images.get(path) ?? { is: "unreadable" }),
     diskCapacity: () => immediately(() => world.capacityBytes),
     runningJobs: () => immediately(() => world.jobs),
+    switches: {
+      isInOwnJob: () => false,
+      barriers: () => immediately(() => new Map([["/vm/db", world.barrier]])),
+      firmwareStamp: () => immediately(() => undefined),
+      onRecorded() {},
+    },
     readHistory: () => immediately(() => world.history),
     installHistory: (_guest, history) =>
       immediately(() => {

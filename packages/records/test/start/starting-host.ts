@@ -150,7 +150,7 @@ export function startingHost(first?: StoredRecord) {
     },
     recorder: {
       recordStart: () => step("record"),
-      awaitRecordings: () => immediately(() => {}),
+      recordLastRun: () => immediately(() => {}),
       home: {
         *record() {
           yield* world.recordAtHome();

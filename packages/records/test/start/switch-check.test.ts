@@ -1,6 +1,6 @@
 import type { SwitchBarrier } from "@berth/claims";
 import { expect, test } from "vitest";
-import { showsMerge, switchObstacle } from "../../src/start/switch-check.ts";
+import { finishedSwitches, showsMerge, switchObstacle } from "../../src/start/switch-check.ts";
 import { disksOf } from "../../src/written-disks.ts";
 import { disk } from "./fixtures.ts";
 import { definition, onDisk } from "./starting-host.ts";
@@ -47,7 +47,13 @@ test("an unrecorded disk keeps the guest off other hosts, unless it starts with 
 test("only a finished switch to a backing image shows a merge", () => {
   const held = { ...record, disks: [disk("/vm/data"), { ...disk("/vm/db"), backing: ["/vm/base"] }] };
   const shows = (to: string, more: object, uuid = record.uuid) =>
-    showsMerge(barrier({ uuid, switches: [...switches, { target: "vda", from: "/vm/db", to, ...more }] }), held);
+    showsMerge(
+      finishedSwitches(held, [
+        undefined,
+        barrier({ uuid, switches: [...switches, { target: "vda", from: "/vm/db", to, ...more }] }),
+      ]),
+      held,
+    );
   const done = { isDone: true };
   expect(shows("/vm/base", done)).toBe(true);
   expect([shows("/vm/base", {}), shows("/vm/copy", done), shows("/vm/base", done, "other")]).toEqual([

@@ -9,6 +9,7 @@ import { isActive, type Observation } from "@berth/model";
 import { Recorder, recorderTickMs } from "@berth/records/recorder/recorder";
 import { AgentError } from "@berth/runtime/agent-error";
 import { mapInSlices } from "@berth/runtime/process/time-slices";
+import { diskHost, readSwitchBarriers } from "@berth/storage";
 import type { HostContext } from "../../core/host-context.ts";
 import { ownIpAddresses } from "../../core/host-facts/ip-addresses.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
@@ -22,7 +23,7 @@ import type { GuestMetadata } from "./guest-metadata.ts";
 import { hostPolicyPorts } from "./policy-ports.ts";
 import type { RecordExchange } from "./record-exchange.ts";
 import type { StateRecordStore } from "./state-record-store.ts";
-import type { SwitchWatches } from "./switch-watches.ts";
+import { type SwitchWatches, sharedImages } from "./switch-watches.ts";
 
 interface Dependencies
   extends Pick<HostContext, "agent" | "config" | "home" | "policy" | "domains" | "ownership" | "eventLog" | "events">,
@@ -83,6 +84,7 @@ export class StateRecorder implements Service {
       watch: watchPaths,
       switches: {
         isInOwnJob: (guest) => switchWatches.isInOwnJob(guest),
+        barriers: (record) => taskOf(() => readSwitchBarriers(sharedImages(record, policy), diskHost())),
         firmwareStamp: (guest) => taskOf(() => switchWatches.firmwareStamp(guest)),
         onRecorded: (guest, recording) => switchWatches.update(guest, recording),
       },
