@@ -168,6 +168,12 @@ export const commandTable: readonly CommandEntry[] = [
     load: () => import("./commands/clone.ts"),
   },
   {
+    name: "rename",
+    group: "Guest commands:",
+    summary: "give a stopped guest another name",
+    load: () => import("./commands/rename.ts"),
+  },
+  {
     name: "snapshot",
     group: "Guest commands:",
     summary: "create, list, revert to or delete a guest's snapshots",

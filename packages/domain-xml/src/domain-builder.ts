@@ -8,7 +8,7 @@ import { seedDisk, setupElement, staticAddressesElement, userDataElement } from 
 import { type NewCache, newDriver } from "./disk-driver.ts";
 import { readDisk } from "./guest-disks.ts";
 import type { GuestKind, HostCapabilities } from "./host-capabilities.ts";
-import { guestMac, guestUuid } from "./uuid.ts";
+import { derivedIdentity, guestMac } from "./uuid.ts";
 import { buildMachine } from "./vmware/machine-building.ts";
 import { volumeNameIn } from "./volume-names.ts";
 import { newElement, type XmlElement } from "./xml-tree.ts";
@@ -38,6 +38,8 @@ export interface BuildRequest {
   readonly capabilities: HostCapabilities;
   /** Keeps the UUIDs and MAC addresses of different fleets distinct. */
   readonly identitySeed: string;
+  /** Gives the UUID and the MAC address. @default they derive from the name */
+  readonly id?: string | undefined;
 }
 
 export type BuildResult =
@@ -92,7 +94,7 @@ function domainElement(request: BuildRequest, type: string, kind: GuestKind): Xm
   const headroom = isQemu(type) && isX86(kind) ? hotplugHeadroom(request) : undefined;
   return newElement("domain", { type }, [
     newElement("name", {}, [request.name]),
-    newElement("uuid", {}, [guestUuid(request.name, request.identitySeed)]),
+    newElement("uuid", {}, [derivedIdentity(request, request.identitySeed).uuid]),
     metadataElement(request),
     headroom?.maxMemory,
     newElement("memory", { unit: "KiB" }, [String(request.memoryKib ?? memoryKibDefault)]),
@@ -264,7 +266,9 @@ function seedElement(file: string): XmlElement {
 
 function interfaceElement(request: BuildRequest, network: string, type: string): XmlElement {
   return newElement("interface", { type: "network" }, [
-    newElement("mac", { address: guestMac(request.name, 0, request.identitySeed) }),
+    newElement("mac", {
+      address: guestMac(derivedIdentity(request, request.identitySeed).name, 0, request.identitySeed),
+    }),
     newElement("source", { network }),
     type === "xen" ? undefined : newElement("model", { type: "virtio" }),
   ]);

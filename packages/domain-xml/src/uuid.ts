@@ -52,3 +52,18 @@ function hash(text: string): bigint {
   for (let round = 0; round < 4; round += 1) value = ((value ^ (value >> 64n)) * prime) & mask;
   return value ^ (value >> 64n);
 }
+
+export interface Identified {
+  readonly name: string;
+  readonly id?: string | undefined;
+}
+
+export function uuidOfId(id: string): string {
+  return id.split(".")[0] as string;
+}
+
+/** Returns the UUID of a guest whose definition states none, and the name from which its MAC addresses derive. */
+export function derivedIdentity({ name, id }: Identified, seed: string): { uuid: string; name: string } {
+  const [ofName, ofId] = [guestUuid(name, seed), id && uuidOfId(id)];
+  return !ofId || ofId === ofName ? { uuid: ofName, name } : { uuid: ofId, name: ofId };
+}

@@ -9,6 +9,7 @@ import {
   guestDisks,
   parseXmlWithOffsets,
   positionInSpec,
+  uuidOfId,
   type XmlElement,
 } from "@berth/domain-xml";
 import {
@@ -18,8 +19,9 @@ import {
   type GuestPromise,
   type SourcePosition,
 } from "@berth/model";
-import { addressBits } from "@berth/policy";
+import { addressBits, idTag, tagValues } from "@berth/policy";
 import { classifyDisk } from "@berth/storage";
+import { creationTagName } from "./creation-tag.ts";
 import { type CheckContext, effectiveDefinition } from "./effective-definition.ts";
 import { firstLink } from "./guest-links.ts";
 import { promisedDefinition } from "./promised-definition.ts";
@@ -53,6 +55,7 @@ export function identityFindings(
     promise.state === "down" ? [] : [...resourceUses(promise), ...addressUses(promise)],
   );
   return [
+    ...repeatedIds(guests),
     ...duplicates(uuids, "GUEST_UUID_TWICE", sources),
     ...duplicates(disks, "GUEST_DISK_TWICE", sources),
     ...duplicates(others, "GUEST_RESOURCE_TWICE", sources).map(
@@ -61,17 +64,38 @@ export function identityFindings(
   ];
 }
 
+function repeatedIds(guests: readonly GuestPromise[]): readonly Diagnostic[] {
+  const creationOf = ({ meta }: GuestPromise) => tagValues(meta, creationTagName)[0];
+  const tagged = guests.filter(({ id }) => id !== undefined);
+  return [...Map.groupBy(tagged, ({ id = "" }) => uuidOfId(id)).values()].flatMap((same) => {
+    const first = same.find((each) => promisedDefinition(each).id !== undefined) ?? (same[0] as GuestPromise);
+    return same.flatMap((promise): Diagnostic[] => {
+      if (promise.name === first.name) return [];
+      // After a return to release 0.5.0, its `berth clone` copies the tag to a guest with a UUID of its own.
+      const isClone = promisedDefinition(promise).id === undefined && creationOf(promise) !== creationOf(first);
+      const message = `${promise.name} and ${first.name} are promised with the same tag ${idTag}; remove it from the copy, which then is a new guest`;
+      const related = [{ position: first.position, message: `${first.name} has it here` }];
+      const severity = isClone && creationOf(promise) !== undefined ? "warning" : "error";
+      return [{ severity, code: "GUEST_UUID_TWICE", message, position: promise.position, related }];
+    });
+  });
+}
+
 function duplicates(uses: readonly Use[], code: string, sources: ReadonlyMap<string, string>): readonly Diagnostic[] {
   const first = new Map<string, Use>();
   return uses.flatMap((use) => {
     const earlier = first.get(use.key);
     if (earlier === undefined) first.set(use.key, use);
     if (earlier === undefined || earlier.promise.name === use.promise.name || !mayConflict(earlier, use)) return [];
+    if (code === "GUEST_UUID_TWICE" && [use, earlier].every(({ promise }) => promisedDefinition(promise).id)) return [];
     const [here, there] = positionsOf(use, earlier, sources);
     const related = [{ position: there, message: `${earlier.promise.name} uses it here` }];
     const message = `${use.promise.name} and ${earlier.promise.name} are promised with the same ${use.what}; change one of them`;
     // An error would refuse a policy that release 0.3.0 accepts, since that checks only env_spec.
-    const areStated = [use, earlier].every(({ promise }) => promise.resources.spec !== undefined);
+    const areStated = [use, earlier].every(
+      ({ promise }) =>
+        promise.resources.spec !== undefined || (code === "GUEST_UUID_TWICE" && promise.id !== undefined),
+    );
     return [{ severity: areStated ? "error" : "warning", code, message, position: here, related }];
   });
 }

@@ -10,6 +10,7 @@ import {
   normalUuid,
   parseXml,
   textOf,
+  uuidOfId,
   type XmlElement,
   type XmlParse,
 } from "@berth/domain-xml";
@@ -19,7 +20,10 @@ import { originalOf } from "./unchanged-promises.ts";
 /** The fields are empty where the policy does not specify them. */
 export interface PromisedDefinition {
   readonly isStated: boolean;
+  /** That of the definition, or else of the id. */
   readonly uuid: string | undefined;
+  /** The tag `berth_id`, unless the definition states another UUID. */
+  readonly id: string | undefined;
   readonly memoryKib: number | undefined;
   readonly disks: readonly GuestDisk[];
   readonly exclusive?: readonly ExclusiveResource[];
@@ -44,11 +48,13 @@ export function promisedMemoryKib(promise: GuestPromise): number | undefined {
 function read(promise: GuestPromise, provided?: XmlParse): PromisedDefinition {
   const { spec, memoryKib } = promise.resources;
   const parse = spec === undefined || spec.problem !== undefined ? undefined : (provided ?? parseXml(spec.xml));
-  if (parse?.ok !== true) return { isStated: false, uuid: undefined, memoryKib, disks: [] };
+  const [stated, tagged] = [parse?.ok ? uuidOf(parse.root) : undefined, promise.id && uuidOfId(promise.id)];
+  const identity = { uuid: stated ?? tagged, id: (stated ?? tagged) === tagged ? promise.id : undefined };
+  if (parse?.ok !== true) return { isStated: false, ...identity, memoryKib, disks: [] };
   const { root } = parse;
   return {
     isStated: true,
-    uuid: uuidOf(root),
+    ...identity,
     memoryKib: memoryKib ?? domainSize(root).memoryKib,
     disks: guestDisks(root),
     exclusive: exclusiveResources(root),

@@ -15,6 +15,8 @@ export interface StartResourcesContext {
   readonly isPolled: boolean;
   readonly domains: ReadonlyMap<string, ObservedDomain>;
   readonly recordOf: (guest: string) => Pick<StateRecord, "uuid" | "xml" | "disks" | "policy"> | undefined;
+  /** The UUID of a new guest that cannot derive one from its name. */
+  readonly ownUuid?: (guest: string) => string | undefined;
   readonly identitySeed: string;
   readonly managedUuid: (guest: string) => string;
   readonly disks: DiskHost;
@@ -50,6 +52,7 @@ export function startResources(promise: GuestPromise, context: StartResourcesCon
       (runsHere ? domain.uuid : undefined) ??
       known.uuid ??
       recorded?.uuid ??
+      context.ownUuid?.(promise.name) ??
       domain?.uuid ??
       guestUuid(promise.name, context.identitySeed),
     disks: diskNames(promise, recorded, context),

@@ -110,6 +110,10 @@ export interface GuestPromise extends EnvironmentPromiseBase {
   readonly firmware?: "efi";
   /** From the tag `berth_disk_cache`. It applies only when the guest is built. */
   readonly diskCache?: "none";
+  /** From the tag `berth_disk_file`: the name of the disk that Berth builds, in place of `NAME.qcow2`. */
+  readonly diskFile?: string;
+  /** From the tag `berth_id`. It begins with the guest's UUID. */
+  readonly id?: string;
   /** Names an invalid tag that keeps the guest from being built. An existing guest still runs and fails over. */
   readonly buildProblem?: string;
 }

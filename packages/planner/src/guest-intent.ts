@@ -94,7 +94,7 @@ export function volumePath(promise: GuestPromise, settings: PlannerSettings): st
   if (spec !== undefined || (diskMb === undefined && baseline === undefined)) return undefined;
   const { name, type } = promise;
   if (type === "esx") return `[${settings.datastore}] ${name}/${name}.vmdk`;
-  return `${settings.volumeDirectory}/${name}.qcow2`;
+  return `${settings.volumeDirectory}/${promise.diskFile ?? `${name}.qcow2`}`;
 }
 
 export function withDefaultVolumeDirectory(settings: PlannerSettings): PlannerSettings {

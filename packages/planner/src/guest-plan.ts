@@ -18,6 +18,7 @@ import {
   parseXml,
   portGroupDefault,
   textOf,
+  uuidOfId,
   withGuestIdentity,
   withStopOnError,
   writeXml,
@@ -180,7 +181,11 @@ function nameFailure(name: string): PlanFailure | undefined {
 function identityFailure(intent: GuestIntent, domain: ObservedDomain, context: GuestContext): PlanFailure | undefined {
   const { promise } = intent;
   const spec = promise.resources.spec;
-  if (spec === undefined || !spec.xml.includes("<uuid")) return undefined;
+  if (spec === undefined || !spec.xml.includes("<uuid")) {
+    if (promise.id === undefined || uuidOfId(promise.id) === domain.uuid) return undefined;
+    const message = `The tag berth_id of ${promise.name} is not that of the hypervisor's guest of this name, whose UUID is ${domain.uuid}. Remove the tag, or undefine the existing guest.`;
+    return { code: "UUID_MISMATCH", message };
+  }
   const check = (): PlanFailure | undefined => {
     const wanted = specRoot(promise);
     return "code" in wanted ? wanted : uuidFailure(wanted, promise.name, domain.uuid);
@@ -205,7 +210,7 @@ function specifiedGuest(intent: GuestIntent, context: GuestContext): Preparation
   const spec = specRoot(promise);
   if ("code" in spec) return { steps: [], pending: [], warnings: [], failure: spec };
   const wanted = withStopOnError(
-    withGuestIdentity(spec, promise.name, context.settings.identitySeed),
+    withGuestIdentity(spec, promise, context.settings.identitySeed),
     context.settings.scsiReservations,
   );
   const taken = context.namesByUuid.get(normalUuid(textOf(childNamed(wanted, "uuid") ?? wanted)) ?? "");
@@ -243,6 +248,7 @@ function builtGuest(intent: GuestIntent, context: GuestContext): Preparation {
   const network = hasOwnNic ? undefined : builtNetwork(intent, context);
   const built = buildDomain({
     name: promise.name,
+    id: promise.id,
     type: promise.type,
     ...(resources.cpus === undefined ? {} : { cpus: resources.cpus }),
     ...(resources.memoryKib === undefined ? {} : { memoryKib: resources.memoryKib }),

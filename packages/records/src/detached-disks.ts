@@ -7,10 +7,11 @@ import type { StateRecord } from "./state-record.ts";
  */
 export function detachedDisks(ports: Pick<PolicyPorts, "promisedDisks">, record: StateRecord): readonly string[] {
   const places = record.disks.map(({ source }) => source.place);
-  const promised = places.length > 1 ? ports.promisedDisks(record) : undefined;
-  const statesDisks = promised !== undefined && (promised.now.isBuilt || promised.now.places.length > 0);
+  const promised = places.length > 1 ? ports.promisedDisks(record.guest, record) : undefined;
+  const statesDisks =
+    promised !== undefined && (promised.now.builtFile !== undefined || promised.now.places.length > 0);
   // A promise that keeps none of the disks may be that of another guest with this name.
-  if (!statesDisks || !places.some((place) => promised.planned.includes(place)))
-    return record.extension?.detached ?? [];
-  return places.filter((place) => !promised.planned.includes(place));
+  const planned = statesDisks ? promised.planned : [];
+  if (!places.some((place) => planned.includes(place))) return record.extension?.detached ?? [];
+  return places.filter((place) => !planned.includes(place));
 }

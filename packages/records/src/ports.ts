@@ -58,21 +58,26 @@ export interface PolicyPorts {
   wantedState(guest: GuestId): "running" | "down" | "removed" | undefined;
   /** The UUID that policy states for the guest, if any. */
   promisedUuid(guest: GuestId): string | undefined;
-  /** Undefined unless policy promises a guest with the record's name. */
-  promisedDisks(record: StateRecord): PromisedDisks | undefined;
+  /** The promise's tag `berth_id`. It begins with the UUID. */
+  promisedId(guest: GuestId): string | undefined;
+  /** The promised guests that have this UUID in policy or, if policy states none, on this host's hypervisor. */
+  guestsWithUuid(uuid: string): readonly GuestId[];
+  /** The UUID of this host's domain of that name at the last poll. */
+  definedUuid(guest: GuestId): string | undefined;
+  /** Compares the promise of a name with a record. Undefined unless policy promises the name. */
+  promisedDisks(guest: GuestId, record: StateRecord): PromisedDisks | undefined;
 }
 
 interface StatedDisks {
   /** The writable disks that the policy names. */
   readonly places: readonly string[];
-  /** Whether Berth also builds a disk, as it does for `env_disk`. */
-  readonly isBuilt: boolean;
 }
 
 export interface PromisedDisks {
-  readonly now: StatedDisks;
+  /** `builtFile` is the name of the disk that Berth also builds, as it does for `env_disk`. */
+  readonly now: StatedDisks & { readonly builtFile?: string | undefined };
   /** What the policy of the record states, if that is known. */
-  readonly before: StatedDisks | undefined;
+  readonly before: (StatedDisks & { readonly isBuilt: boolean }) | undefined;
   /** The disks that the recorded definition has once the present policy is applied to it. */
   readonly planned: readonly string[];
 }

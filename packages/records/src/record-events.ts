@@ -1,10 +1,10 @@
 /** Routes a host's events to the machines of this package, in the same way in the agent and the simulator. */
 
 import type { DurableRecord, GuestId, HostId, LogEvent } from "@berth/claims";
+import type { Renames } from "./identity/renames.ts";
 import type { Readiness } from "./readiness/readiness.ts";
 import type { RecordExchange } from "./record-exchange.ts";
 import type { Recorder } from "./recorder/recorder.ts";
-import type { Renames } from "./renames.ts";
 import type { ReplicaKeeper } from "./replicas/replica-keeper.ts";
 import type { ReplicatedDisk } from "./replicas/replica-ports.ts";
 

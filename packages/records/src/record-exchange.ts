@@ -6,10 +6,10 @@
 import { compareStateVersions, type GuestId, type HostId, type StateVersion, versionHost } from "@berth/claims";
 import { descend, normalUuid, parseXml, textOf } from "@berth/domain-xml";
 import { reasonOf } from "@berth/model/reason-of";
+import { type RenamePorts, Renames } from "./identity/renames.ts";
 import type { BasePorts } from "./ports.ts";
 import { bucketOf } from "./record-digests.ts";
 import type { RecordStore } from "./record-store.ts";
-import { type RenamePorts, Renames } from "./renames.ts";
 import { isComplete, type StateRecord, type StoredRecord } from "./state-record.ts";
 import { run, sleep, type Task } from "./task.ts";
 
@@ -39,7 +39,7 @@ export type RecordNotice =
   | { readonly kind: "definition-want"; readonly guests: readonly GuestId[] };
 
 export interface ExchangePorts extends Pick<BasePorts, "self" | "after" | "guest" | "log">, RenamePorts {
-  readonly records: Pick<RecordStore, "get" | "offer" | "isBeingWritten" | "retryFailed" | "guests" | "digests">;
+  readonly records: RenamePorts["records"] & Pick<RecordStore, "retryFailed" | "digests">;
   /** Whether a member, which may be this host, runs guests. */
   isHypervisor(host: HostId): boolean;
   reachablePeers(): readonly HostId[];
@@ -254,7 +254,7 @@ export class RecordExchange {
     const logProblem = (text: string) => ports.log({ level: "warning", code: "DEFINITION", text, guest });
     const held = ports.records.get(guest);
     // Ignore guests that are not promised. The record is requested again if a later policy names the guest.
-    const isWanted = !this.#isHypervisor || ports.isPromised(guest) || this.renames.successorOf(record) !== undefined;
+    const isWanted = !this.#isHypervisor || ports.isPromised(guest) || this.renames.mayBeRenamed(record);
     // The home may be lost before then, and an outdated record would keep a new guest of the name from starting.
     const isDeletionOfHeld = held !== undefined && record.extension?.off === "deleted";
     if (!isWanted && !isDeletionOfHeld) return;

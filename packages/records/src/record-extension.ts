@@ -47,16 +47,22 @@ export type OffState = "stopped" | "removed" | "wanted" | "deleted";
 
 /** An earlier guest of the name, whose disks remained when another guest's record replaced its own. */
 export interface DisplacedGuest {
-  /** Release 0.5.0 drops it. */
+  /** Release 0.5.0 drops `id`, `version`, `isShared` and `wasUsed`. */
   readonly id?: string;
+  /** That of its last record. */
+  readonly version?: { readonly epoch: number; readonly serial: number };
+  readonly isShared?: true;
+  /** A later guest has had one of its disks, or its firmware state on shared storage. */
+  readonly wasUsed?: true;
   readonly uuid: string;
   readonly host: string;
+  /** Empty once they are deleted. */
   readonly disks: readonly string[];
   /** Its backing images and the disks that it has moved from, which its policy may still name. */
   readonly earlierDisks: readonly string[];
   readonly hasStatedDisks: boolean;
   readonly firmware: readonly string[];
-  /** Where the paths of `disks` and `firmware` are known to have what it last wrote. */
+  /** Where release 0.5.0 starts the guest without its record. Later releases write `no host`. */
   readonly intactOn: "any host" | "its host" | "no host";
 }
 
@@ -65,6 +71,12 @@ export interface RecordExtension {
   readonly id?: string;
   /** Policy has removed the guest since its last run, so the next guest of this record may be another one. */
   readonly wasRemoved?: true;
+  /** A file of the removed guest was written after its removal, so it may be a successor's. */
+  readonly wasRewritten?: true;
+  /** The id of a deleted guest. It is not `id`, which release 0.5.0 would pass on to the next guest of the name. */
+  readonly deletedId?: string;
+  /** The guest was displaced, and no hypervisor has had its definition and firmware state since. */
+  readonly isReturning?: true;
   /** The mount point of each image file, by the image's path or name. */
   readonly mounts?: Readonly<Record<string, string>>;
   /** The backing images of all disks. */

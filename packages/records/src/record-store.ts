@@ -1,12 +1,14 @@
 import { compareStateVersions, type GuestId } from "@berth/claims";
 import { hasSameContent } from "./firmware-digest.ts";
 import { bucketCount, toggleInDigests } from "./record-digests.ts";
-import type { RecordedFirmware, StoredRecord } from "./state-record.ts";
+import { idOf, type RecordedFirmware, type StoredRecord } from "./state-record.ts";
 import { all, attempt, immediately, type Task, TaskQueues, unwrap } from "./task.ts";
 
 export interface StoreEntry extends StoredRecord {
   /** Older firmware state, which is kept for as long as the record lacks its own. */
   readonly earlierFirmware?: readonly RecordedFirmware[];
+  /** The last records of earlier guests of the name. They must be durable before this record replaces them. */
+  readonly displaced?: readonly StoredRecord[];
 }
 
 export interface StorePorts {
@@ -30,13 +32,16 @@ export class RecordStore {
   readonly #unwritten = new Set<GuestId>();
   readonly #failed = new Set<GuestId>();
   readonly #writing = new Set<StoredRecord>();
-  /** The guests by the paths of their disks. */
-  readonly #users = new Map<string, readonly GuestId[]>();
+  /** The guests by each of `keysOf` their records. */
+  readonly #guestsBy = new Map<string, readonly GuestId[]>();
+  #displaced: readonly StoredRecord[];
+  readonly #unwrittenDisplaced = new Set<StoredRecord>();
   readonly #digests: number[] = Array(bucketCount).fill(0);
   readonly #changes = new TaskQueues<"disk" | "backlog">();
 
-  constructor(ports: StorePorts, stored: readonly StoreEntry[]) {
+  constructor(ports: StorePorts, stored: readonly StoreEntry[], displaced: readonly StoredRecord[] = []) {
     this.#ports = ports;
+    this.#displaced = displaced;
     for (const { earlierFirmware = [], ...record } of stored)
       this.#keep(
         record,
@@ -64,7 +69,29 @@ export class RecordStore {
 
   /** Whether the record of another guest names a disk at this path. */
   isDiskOfAnother(path: string, guest: GuestId): boolean {
-    return this.#users.get(path)?.some((user) => user !== guest) === true;
+    return this.#guestsBy.get(`disk ${path}`)?.some((user) => user !== guest) === true;
+  }
+
+  /** The records that tell of a guest with this UUID, be it their own or one that they have displaced. */
+  withUuid(uuid: string): readonly StoredRecord[] {
+    return this.#with(`uuid ${uuid}`);
+  }
+
+  formerlyNamed(name: GuestId): readonly StoredRecord[] {
+    return this.#with(`name ${name}`);
+  }
+
+  withFirmwareAt(path: string): readonly StoredRecord[] {
+    return this.#with(`firmware ${path}`);
+  }
+
+  /** The last record that this host has of each guest whose name has gone to another. */
+  get displaced(): readonly StoredRecord[] {
+    return this.#displaced;
+  }
+
+  #with(key: string): readonly StoredRecord[] {
+    return this.#guestsBy.get(key)?.flatMap((guest) => this.#records.get(guest) ?? []) ?? [];
   }
 
   /**
@@ -76,8 +103,10 @@ export class RecordStore {
     const held = this.#records.get(guest);
     const order = held === undefined ? 1 : compareStateVersions(record, held);
     const [newest, other] = held === undefined || order > 0 ? [record, held] : [held, record];
-    const kept = held?.uuid === newest.uuid ? this.earlierFirmware(guest) : [];
-    const others = other?.uuid === newest.uuid ? other.firmware : [];
+    const isSameGuest = other === undefined || idOf(other) === idOf(newest);
+    const hasDisplaced = !isSameGuest && this.#setAside(other);
+    const kept = isSameGuest || held === newest ? this.earlierFirmware(guest) : [];
+    const others = (isSameGuest && other?.firmware) || [];
     const known = order > 0 ? [...others, ...kept] : [...kept, ...others];
     const firmware = newest.firmware.map((entry) => {
       const [same] = order === 0 ? copiesFor(entry, others) : [];
@@ -86,7 +115,7 @@ export class RecordStore {
     });
     const isCompleted = firmware.some((entry, index) => entry !== newest.firmware[index]);
     const earlier = firmware.flatMap((entry) => copiesFor(entry, known).slice(0, 1));
-    if (order <= 0 && !isCompleted && earlier.length === kept.length) return false;
+    if (order <= 0 && !isCompleted && earlier.length === kept.length && !hasDisplaced) return false;
     const merged = isCompleted ? { ...newest, firmware } : newest;
     this.#keep(merged, earlier);
     this.#unwritten.add(guest);
@@ -141,13 +170,21 @@ export class RecordStore {
     const before = this.#records.get(guest);
     toggleInDigests(this.#digests, before);
     toggleInDigests(this.#digests, record);
-    for (const { source } of before?.disks ?? []) {
-      const others = this.#users.get(source.place)?.filter((user) => user !== guest) ?? [];
-      if (others.length === 0) this.#users.delete(source.place);
-      else this.#users.set(source.place, others);
+    for (const key of keysOf(before)) {
+      const others = this.#guestsBy.get(key)?.filter((user) => user !== guest) ?? [];
+      if (others.length === 0) this.#guestsBy.delete(key);
+      else this.#guestsBy.set(key, others);
     }
-    for (const { source } of record?.disks ?? [])
-      this.#users.set(source.place, [guest].concat(this.#users.get(source.place) ?? []));
+    for (const key of keysOf(record)) this.#guestsBy.set(key, [guest].concat(this.#guestsBy.get(key) ?? []));
+  }
+
+  /** @returns false if the record has no disks, or this host has a later one of that guest */
+  #setAside(record: StoredRecord): boolean {
+    const earlier = this.#displaced.find((each) => idOf(each) === idOf(record));
+    if (record.disks.length === 0 || (earlier && compareStateVersions(record, earlier) <= 0)) return false;
+    this.#displaced = [...this.#displaced.filter((each) => each !== earlier), record];
+    this.#unwrittenDisplaced.add(record);
+    return true;
   }
 
   *#rewrite(): Task {
@@ -177,7 +214,13 @@ export class RecordStore {
     const { guest } = record;
     const earlierFirmware = this.earlierFirmware(guest);
     this.#failed.add(guest);
-    yield* this.#ports.write(earlierFirmware.length === 0 ? record : { ...record, earlierFirmware });
+    const displaced = [...this.#unwrittenDisplaced].filter((each) => each.guest === guest);
+    yield* this.#ports.write({
+      ...record,
+      ...(earlierFirmware.length > 0 && { earlierFirmware }),
+      ...(displaced.length > 0 && { displaced }),
+    });
+    for (const each of displaced) this.#unwrittenDisplaced.delete(each);
     this.#failed.delete(guest);
   }
 
@@ -191,6 +234,17 @@ export class RecordStore {
       this.#failed.delete(guest);
     }
   }
+}
+
+function keysOf(record: StoredRecord | undefined): ReadonlySet<string> {
+  if (record === undefined) return new Set();
+  const { displaced = [], formerNames = [] } = record.extension ?? {};
+  return new Set([
+    ...record.disks.map(({ source }) => `disk ${source.place}`),
+    ...record.firmware.map(({ path }) => `firmware ${path}`),
+    ...[record, ...displaced].map(({ uuid }) => `uuid ${uuid}`),
+    ...formerNames.map((name) => `name ${name}`),
+  ]);
 }
 
 /** Returns the known files of an entry that lacks its own. */

@@ -62,5 +62,6 @@ export function storageOf({ disks, extension }: Pick<StateRecord, "disks" | "ext
 
 /** A record that an earlier release has begun states no id, so every host derives the same one from it. */
 export function idOf({ uuid, extension }: Pick<StateRecord, "uuid" | "extension">): string {
+  if (extension?.off === "deleted" && extension.deletedId !== undefined) return extension.deletedId;
   return extension?.id ?? `${uuid}.${extension?.deletedEpoch ?? 0}`;
 }

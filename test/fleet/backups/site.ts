@@ -2,7 +2,7 @@
 
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { BackupItem } from "@berth/agent/status/items/backup-items";
-import { expect } from "vitest";
+import { expect, vi } from "vitest";
 import { osXml } from "../../differential/guest.ts";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
 import type { Command } from "../jobs/commands.ts";
@@ -120,8 +120,9 @@ export class BackupSite {
     return found;
   }
 
-  runs(guest: string): Promise<void> {
-    return expect.poll(async () => (await this.site.locate(guest)).state, soon).toBe("running");
+  async runs(guest: string): Promise<void> {
+    const isRunning = async () => expect((await this.site.locate(guest)).state).toBe("running");
+    await vi.waitFor(isRunning, soon).catch(async () => expect.fail(await this.berth(`explain ${guest}`)));
   }
 
   /** Copies to this directory hang until the result is disposed of. */

@@ -22,6 +22,17 @@ export const backupRoutes: readonly Route[] = [
     },
   }),
   route({
+    method: "GET",
+    path: "/v1/former-guests",
+    permission: "admin",
+    summary: "the guests that policy no longer promises, and whose disks or backups remain",
+    responses: { 200: "FormerGuestList" },
+    async handle(context) {
+      const { self } = servicesOf(context);
+      return envelope("FormerGuestList", self, (await context.agent.formerGuests?.()) ?? []);
+    },
+  }),
+  route({
     method: "POST",
     path: "/v1/backups/list",
     permission: "admin",

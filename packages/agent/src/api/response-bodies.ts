@@ -16,7 +16,7 @@ import type { Command } from "../operations/command-table.ts";
 import type { DetailsItem } from "../operations/fleet-details.ts";
 import type { PoolCheck } from "../pools/pool-service.ts";
 import type { PortCheck } from "../status/health/port-monitor.ts";
-import type { BackupItem, CoverageItem } from "../status/items/backup-items.ts";
+import type { BackupItem, CoverageItem, FormerGuestItem } from "../status/items/backup-items.ts";
 import type { Envelope, Unreachable } from "../status/items/envelope.ts";
 import type { HoldItem, HoldList, HoldTaken } from "../status/items/hold-items.ts";
 import type { JobItem, PushedPolicy } from "../status/items/job-items.ts";
@@ -52,6 +52,7 @@ export interface ResponseBodies {
   PoolList: Envelope<site.PoolItem>;
   BackupCoverageList: Envelope<CoverageItem>;
   BackupList: Envelope<BackupItem>;
+  FormerGuestList: Envelope<FormerGuestItem>;
   VolumeList: Envelope<site.VolumeItem>;
   ReceiverList: Envelope<site.ReceiverItem>;
   Event: status.EventItem;
@@ -141,6 +142,7 @@ export interface Components extends Omit<ResponseBodies, "JobPlan"> {
   Incident: site.IncidentItem;
   Pool: site.PoolItem;
   Backup: BackupItem;
+  FormerGuest: FormerGuestItem;
   Volume: site.VolumeItem;
   Receiver: site.ReceiverItem;
   PushedPolicy: PushedPolicy;

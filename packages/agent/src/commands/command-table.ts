@@ -1,4 +1,5 @@
 /** The commands that run as jobs. The agent, the CLI, Cockpit and the OpenAPI document all read this table. */
+
 import { stepTraits } from "@berth/records/jobs/job";
 import * as z from "zod";
 import { backUp, verifyBackups } from "./backups/backup.ts";
@@ -10,6 +11,7 @@ import { attach } from "./hardware/attach.ts";
 import { detach } from "./hardware/detach.ts";
 import { set } from "./hardware/set.ts";
 import { newGuest } from "./new/new.ts";
+import { rename } from "./rename/rename.ts";
 import { createSnapshot, deleteSnapshot, revertSnapshot } from "./snapshots/snapshot.ts";
 import { deleteVolume } from "./volumes/pools.ts";
 import { repairReplicas, verifyReplicas } from "./volumes/replicas.ts";
@@ -20,6 +22,7 @@ const rows = [
   attach,
   detach,
   clone,
+  rename,
   createSnapshot,
   revertSnapshot,
   deleteSnapshot,

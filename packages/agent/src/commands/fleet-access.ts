@@ -10,7 +10,19 @@ import type { BackupStore } from "./backups/backup-store.ts";
 
 export type BackupAccess = Pick<
   BackupStore,
-  "directory" | "guest" | "recordOf" | "isUnrecorded" | "nameOf" | "isOwnKey" | "lend"
+  | "directory"
+  | "catalog"
+  | "choice"
+  | "guest"
+  | "idOf"
+  | "formerGuest"
+  | "returningXml"
+  | "hasEarlierGuest"
+  | "recordOf"
+  | "isUnrecorded"
+  | "nameOf"
+  | "isOwnKey"
+  | "lend"
 >;
 
 /** What guest commands need of an agent. The API offers all but `inspect`, so the CLI can use the same queries. */

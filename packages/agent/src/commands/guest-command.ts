@@ -60,6 +60,11 @@ export const literalField = z
   .min(1)
   .max(4096)
   .refine(isLiteral, "must contain no variable's syntax or control character");
+export const idField = z
+  .string()
+  .regex(/^[\w.-]{4,128}$/, "must be an id that `berth get former-guests` shows")
+  .optional()
+  .describe("The id of an earlier guest of this name, as in /v1/former-guests.");
 export const pathField = literalField.startsWith("/");
 
 export interface PlanContext {

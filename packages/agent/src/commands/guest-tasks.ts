@@ -10,6 +10,7 @@ import { definedXml, firstDefinition } from "../guests/definitions/next-definiti
 import type { GuestRequest, GuestResponse } from "../guests/guest-calls.ts";
 import { type GuestCall, guestCalls, type SnapshotItem } from "../guests/guest-calls.ts";
 import { LocalDetails } from "../guests/guest-details.ts";
+import { listFormerGuests } from "./delete/former-guests.ts";
 import { keptDisks } from "./delete/kept-disks.ts";
 import { localImageUsers } from "./shared/image-users.ts";
 import { guestHosts, inspect, openImages, redefine, refusal, type TaskDependencies } from "./shared/task-context.ts";
@@ -52,6 +53,10 @@ export class GuestTasks {
 
   call<Name extends GuestCall>(host: HostId, call: Name, request: GuestRequest<Name>): Promise<GuestResponse<Name>> {
     return this.#deps.rpc.call(host, call, request);
+  }
+
+  formerGuests() {
+    return listFormerGuests(this.#deps);
   }
 
   /** A task may have changed the size of an image. */

@@ -1,6 +1,7 @@
 /** Turns a guest command into the steps of a job, without changing anything. */
 
 import { randomUUID } from "node:crypto";
+import { guestOf } from "@berth/records/jobs/job";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import * as z from "zod";
 import { type GuestJob, newJob } from "../jobs/engine/job-schema.ts";
@@ -119,6 +120,7 @@ export async function planJob(
     job: newJob({
       id,
       guests,
+      guestId: fleet.backups?.idOf(guestOf({ guests })),
       steps: steps.map((step) => (step.kind === "policy" && repeatsOn !== undefined ? { ...step, repeatsOn } : step)),
       operator,
       command: commandText,

@@ -30,7 +30,7 @@ import { changeEvent } from "./reverts.ts";
 interface Dependencies extends Pick<HostContext, "domains" | "eventLog">, DiskClaimsDependencies {
   readonly ownership: Pick<HostContext["ownership"], "view" | "guest" | "owns">;
   readonly hypervisors: DiskClaimsDependencies["hypervisors"] & { readonly connections: HypervisorConnections };
-  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "awaitsRestore" | "isDeleted">;
+  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "awaitsRestore" | "isSuccessor" | "identified">;
   /** Converges managed guests, which run in a cloud and not on a host. */
   readonly managed: Pick<ManagedPass, "run">;
 }
@@ -127,7 +127,7 @@ export class FleetPass {
   #isNew(guest: GuestId): boolean {
     const { startCheck, policy, ownership } = this.#deps;
     return (
-      startCheck.isDeleted(guest) ||
+      startCheck.isSuccessor(guest) ||
       hasNeverRun(policy.guests.get(guest), ownership.guest(guest), startCheck.recordOf(guest))
     );
   }
@@ -217,7 +217,7 @@ export class FleetPass {
     const pass = this.#pass(this.#preparedCaches, ownership, (item) =>
       item.promise.kind === "network" && item.goal !== "active" ? { ...item, steps: [] } : this.#withoutPower(item),
     );
-    const reports = await pass.run([...networks, ...wanted]);
+    const reports = await pass.run([...networks, ...wanted.map((each) => this.#deps.startCheck.identified(each))]);
     return new Map([...reports.values()].filter(({ kind }) => kind === "guest").map((report) => [report.name, report]));
   }
 

@@ -6,6 +6,7 @@
 import {
   addressProblem,
   cacheTag,
+  diskFileTag,
   isBuildTag,
   isIntactKey,
   isUserName,
@@ -62,7 +63,9 @@ export const newGuestFields = z.strictObject({
     .describe("libvirt's XML of further devices, each on one line."),
   tags: listOf(
     literal.refine(
-      (tag) => (!isBuildTag(tag) || tagValues([tag], cacheTag).length > 0) && !/^@[({]/.test(tag),
+      (tag) =>
+        (!isBuildTag(tag) || [cacheTag, diskFileTag].some((name) => tagValues([tag], name).length > 0)) &&
+        !/^@[({]/.test(tag),
       "must be neither a list reference nor a tag that another field sets",
     ),
   )

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import type { PromisedGuest } from "@berth/claims";
-import type { GuestDisk } from "@berth/domain-xml";
+import type { GuestDisk, Identified } from "@berth/domain-xml";
 import { poolVolumes } from "@berth/drivers/driver-table";
 import { fleetFindingCodes, fleetFindings } from "@berth/fleet/membership/fleet-findings";
 import { writePromisedGuests } from "@berth/fleet/store/promised-guests-file";
@@ -21,6 +21,7 @@ import { originalOf } from "@berth/host-policy/unchanged-promises";
 import { type Diagnostic, formatPosition, hypervisorOf } from "@berth/model";
 import type { RebuildKeeper } from "@berth/records/rebuild/rebuild-keeper";
 import { withPoolClaims } from "@berth/records/start/pool-claims";
+import type { StartCheck } from "@berth/records/start/start-check";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { managedGuestUuid } from "@berth/runtime/config/managed-place";
 import { settledWithin } from "@berth/runtime/process/settled-within";
@@ -53,6 +54,7 @@ interface Dependencies extends Pick<HostContext, "config" | "agent" | "home" | "
   readonly hypervisors: Pick<HostHypervisors, "use">;
   readonly managed: Pick<ManagedPass, "prepare">;
   readonly records: Pick<StateRecordStore, "get" | "guests">;
+  readonly startCheck: Pick<StartCheck, "recordToClaim" | "identified">;
   readonly rebuild?: { readonly keeper: Pick<RebuildKeeper, "rebuild" | "epochFloor"> };
 }
 
@@ -268,21 +270,18 @@ export class PolicyService implements Service {
   }
 
   #sources(): DefinitionSources {
-    const { config, records } = this.#deps;
-    const recordedXml = (guest: string) => {
-      const record = records.get(guest);
-      return record?.extension?.off === "deleted" ? undefined : record?.xml;
-    };
-    return { volumeDir: config.volumeDir, recordedXml };
+    const { config, startCheck } = this.#deps;
+    return { volumeDir: config.volumeDir, recordedXml: (guest) => startCheck.recordToClaim(guest)?.xml };
   }
 
   #context(): StartResourcesContext {
-    const { config, home, domains, records } = this.#deps;
+    const { config, home, domains, startCheck } = this.#deps;
     return {
       hypervisorUp: home.hypervisor && domains.isReachable,
       isPolled: !home.hypervisor || domains.observation !== undefined,
       domains: domains.byName,
-      recordOf: (guest) => records.get(guest),
+      recordOf: (guest) => startCheck.recordToClaim(guest),
+      ownUuid: (name) => startCheck.identified<Identified>({ name }).id,
       disks: diskHost(this.#pools.resolver),
       index: this.#index,
       identitySeed: config.identitySeed,

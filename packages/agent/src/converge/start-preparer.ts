@@ -1,5 +1,4 @@
 import type { GuestId, StateVersion } from "@berth/claims";
-import { promisedDefinition } from "@berth/host-policy/promised-definition";
 import { FormerFirmware } from "@berth/records/start/former-firmware";
 import { StartSequence, type StartSequencePorts } from "@berth/records/start/start-sequence";
 import type { HostContext } from "../core/host-context.ts";
@@ -11,16 +10,19 @@ import type { DiskAccess } from "../storage/disk-access.ts";
 import { type DiskDependencies, hostDiskPorts } from "../storage/records/disk-ports.ts";
 import { setFirmwareAside } from "../storage/records/firmware-state.ts";
 import type { GuestMetadata } from "../storage/records/guest-metadata.ts";
+import { hostPolicyPorts } from "../storage/records/policy-ports.ts";
+import type { RecordExchange } from "../storage/records/record-exchange.ts";
 import type { StateRecordStore } from "../storage/records/state-record-store.ts";
 import type { StateRecorder } from "../storage/records/state-recorder.ts";
 import type { ReplicaController } from "../storage/replica-controller.ts";
 import type { FleetPass } from "./fleet-pass.ts";
 
 interface Dependencies
-  extends Pick<HostContext, "config" | "ownership" | "eventLog">,
+  extends Pick<HostContext, "config" | "domains" | "ownership" | "eventLog">,
     DiskDependencies,
     Pick<StartSequencePorts, "startCheck"> {
   readonly records: StateRecordStore;
+  readonly recordExchange: Pick<RecordExchange, "machine">;
   readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory">;
   readonly recorder: Pick<StateRecorder, "machine" | "endStop">;
   readonly metadata: Pick<GuestMetadata, "removeDefinition">;
@@ -42,22 +44,26 @@ export class StartPreparer {
         const hypervisor = await hypervisors.of(guest);
         return definitionIn(await hypervisor.domainXml([guest], "inactive", { fresh: new Set([guest]) }), guest);
       });
+    const define = (guest: GuestId, xml: string, reason: string) =>
+      taskOf(async () => {
+        const hypervisor = await hypervisors.of(guest);
+        await hypervisor.perform({ kind: "define-domain", domain: guest, xml, tag: "next boot", reason });
+      });
     const isBuilt = (guest: GuestId) =>
       hypervisors.hasMemory(guest) &&
       !policy.needsDefinition(guest) &&
       policy.promises.get(guest)?.resources.spec === undefined;
     const formerFirmware = new FormerFirmware({
       ...hostDiskPorts(dependencies),
+      ...hostPolicyPorts(dependencies),
+      self: dependencies.home.self,
       records,
       definitionOf,
+      define,
       guest: (guest) => dependencies.ownership.guest(guest),
       log: (entry) => dependencies.eventLog.write(entry),
       statedXml: (guest) =>
         hypervisors.hasMemory(guest) ? policy.promises.get(guest)?.resources.spec?.xml : undefined,
-      promisedUuid(guest) {
-        const promise = policy.promises.get(guest);
-        return promise && promisedDefinition(promise).uuid;
-      },
       builtPromise: (guest) => (isBuilt(guest) ? policy.guests.get(guest) : undefined),
       setAside: (path) => taskOf(() => setFirmwareAside(path)),
     });
@@ -75,11 +81,9 @@ export class StartPreparer {
       runsLocally: (guest) => hypervisors.hasMemory(guest),
       definitionOf,
       formerFirmware,
-      define: (guest, xml, reason) =>
-        taskOf(async () => {
-          const hypervisor = await hypervisors.of(guest);
-          await hypervisor.perform({ kind: "define-domain", domain: guest, xml, tag: "next boot", reason });
-        }),
+      define,
+      self: dependencies.home.self,
+      renames: dependencies.recordExchange.machine.renames,
       setAppliedPolicy: (uuid, applied) =>
         applied === undefined ? definitions.forget(uuid) : definitions.put(uuid, applied),
       converge: (guest) => taskOf(() => passes.prepare(guest)),

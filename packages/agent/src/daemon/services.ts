@@ -15,7 +15,6 @@ import type { AgentLog } from "@berth/runtime/process/agent-log";
 import { ImageDigests } from "@berth/storage";
 import { BackupScheduler } from "../commands/backups/backup-scheduler.ts";
 import { BackupStore } from "../commands/backups/backup-store.ts";
-import { DeletionMarks } from "../commands/backups/deletion-marks.ts";
 import { DiskExports } from "../commands/backups/disk-exports.ts";
 import { HostBackups } from "../commands/backups/host-backups.ts";
 import { GuestTasks } from "../commands/guest-tasks.ts";
@@ -130,8 +129,6 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   const [backupScheduler, hostBackups] = [new BackupScheduler(services), new HostBackups(services)];
   for (const event of ["policy-changed", "record-changed", "settings-changed"] as const)
     services.events.on(event, () => hostBackups.onChanged());
-  const deletionMarks = new DeletionMarks(services);
-  services.events.on("policy-changed", () => deletionMarks.onPolicyChanged());
   subscribe(services);
   subscribeRecords(services);
   subscribeEndings(services);
@@ -163,7 +160,6 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     ...services.jobs.services,
     backupScheduler,
     backupScheduler.replicated,
-    deletionMarks,
     hostBackups,
     services.readinessService,
     services.localStates,
@@ -256,11 +252,7 @@ function withGuests(base: ReturnType<typeof withFleet>) {
   const switchWatches = new SwitchWatches({ ...base, records });
   const stateful = { ...base, ownStarts, hypervisors, records, recordExchange, switchWatches, ...storage };
   const localStates = new LocalStateService(stateful);
-  const startCheck = hostStartCheck({
-    ...stateful,
-    localStates: localStates.machine,
-    renames: recordExchange.machine.renames,
-  });
+  const startCheck = hostStartCheck({ ...stateful, localStates: localStates.machine });
   const backups = { backups: new BackupStore({ ...stateful, startCheck }), exports: new DiskExports(stateful) };
   const recording = { ...stateful, ...backups, recorder: new StateRecorder(stateful), localStates, startCheck };
   const replicaReader = ReplicaReader.of(storageHost, base.policy);
@@ -350,8 +342,13 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
     const hasNewDisk = mode === "quorum" && !acquiresDisks && recordsAcquiredDisk(services.records.get(guest));
     // The next claim must not ask for a disk that has gone to another guest.
     const hasLostDisk = disks.length > (services.records.get(guest)?.disks.length ?? disks.length);
-    if (policy.needsDefinition(guest) || hasNewDisk || hasLostDisk || policyService.claimsPools)
+    // The record may change which guest a promise means.
+    const { formerNames, displaced, isReturning } = services.records.get(guest)?.extension ?? {};
+    const isShared = (formerNames ?? displaced) !== undefined || services.startCheck.isSuccessor(guest);
+    if (policy.needsDefinition(guest) || hasNewDisk || hasLostDisk || isShared || policyService.claimsPools)
       policyService.submitSoon();
+    // A failure is repeated, and reported, by the guest's next start or command.
+    if (isReturning) services.preparer.redefine(guest).catch(() => {});
   });
   events.on("hypervisors-changed", () => policyService.submit());
   events.on("definitions-changed", () => policyService.submitSoon());

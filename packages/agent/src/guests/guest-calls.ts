@@ -85,7 +85,7 @@ const restored = z.object({
   dropped: z.array(text).optional(),
   /** The guest's record has newer firmware state than the backup. */
   keepsFirmware: z.boolean(),
-  /** Absent for a copy, and for a deleted guest whose backup states none. */
+  /** Absent in a job of release 0.5.0. */
   guestId: text.optional(),
 });
 
@@ -93,7 +93,14 @@ const task = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("grow-disk"), target: text, bytes: z.int().positive() }),
   z.object({ kind: z.literal("create-disk"), target: newName, bytes: z.int().positive(), ...inPool }),
   /** Creates the disk that `env_disk` and `env_baseline` will describe, for a guest that is not promised yet. */
-  z.object({ kind: z.literal("new-disk"), bytes: z.int().positive(), image: path.optional(), ...inPool }),
+  z.object({
+    kind: z.literal("new-disk"),
+    bytes: z.int().positive(),
+    image: path.optional(),
+    file: newName.optional(),
+    guestId: text.optional(),
+    ...inPool,
+  }),
   /** Only checks that an existing image is free. */
   z.object({ kind: z.literal("use-disk"), target: newName, path }),
   z.object({ kind: z.literal("clone"), name: newName, uuid: z.guid(), pool: text.optional() }),
@@ -121,6 +128,9 @@ const task = z.discriminatedUnion("kind", [
   /** Repairs all of `pool`, or the volumes of the guest `of`. A stored job with neither means the task's guest. */
   z.object({ kind: z.literal("repair-replicas"), pool: text.optional(), of: guest.optional(), from: text.optional() }),
   z.object({ kind: z.literal("verify-replicas"), pool: text }),
+  /** A guest that has never run gets an id that derives from `id`. */
+  z.object({ kind: z.literal("identify"), id: z.guid() }),
+  z.object({ kind: z.literal("take-name"), from: guest, guestId: text }),
   z.object({ kind: z.literal("back-up"), of: guest }),
   /** Without `of`, it verifies all backups of the fleet. `root` is its folder in another directory. */
   z.object({ kind: z.literal("verify-backups"), of: guest.optional(), root: path.optional() }),
@@ -131,6 +141,8 @@ const task = z.discriminatedUnion("kind", [
     mode: restoreMode,
     id: z.guid(),
     pool: text.optional(),
+    /** The id that a guest without a record gets. */
+    guestId: text.optional(),
     ifLost: z.boolean().optional(),
   }),
   z.object({ kind: z.literal("use-restored"), source, mode: restoreMode, ...restored.shape }),
@@ -153,6 +165,7 @@ const taskPlan = z.object({
   needsStop: z.boolean().optional(),
   /** Absent if a restore finds nothing to do. */
   restored: restored.optional(),
+  guestId: text.optional(),
 });
 
 const image = z.object({ path, shared: z.boolean(), ids: z.array(text).readonly(), inode: text.exactOptional() });

@@ -39,11 +39,20 @@ export function requireVoterSet(voters: readonly Voter[], snapshot: AgentSnapsho
  * Refuses `what` until every member has a protocol level. A member that was never reached is ignored: its release is
  * unknown, and it must ask the voters first.
  */
-export function requireLevel(level: number, what: string, { self, peers }: RolloutSnapshot): void {
-  const older = peers
+export function requireLevel(level: number, what: string, rollout: RolloutSnapshot): void {
+  const older = membersBelow(level, rollout);
+  if (older.length > 0)
+    throw refusal(`the release on ${older.join(", ")} is too old for ${what}`, "Upgrade Berth there first.");
+}
+
+/** @until 0.7.0: the commands of release 0.5.0 would copy the tag `berth_id` to other guests. */
+export function writesIds(rollout: RolloutSnapshot): boolean {
+  return membersBelow(6, rollout).length === 0;
+}
+
+function membersBelow(level: number, { self, peers }: RolloutSnapshot): readonly string[] {
+  return peers
     .filter(({ member }) => member.hostId !== self && member.role !== "observer")
     .filter(({ state, features }) => state === "incompatible" || (features.length > 0 && levelOf(features) < level))
     .map(({ member }) => member.hostId);
-  if (older.length > 0)
-    throw refusal(`the release on ${older.join(", ")} is too old for ${what}`, "Upgrade Berth there first.");
 }

@@ -21,7 +21,7 @@ import { guestRequirements, type StartBasis } from "./guest-requirements.ts";
 interface Dependencies extends Pick<HostContext, "config" | "home" | "policy" | "domains"> {
   readonly ownership: Pick<HostContext["ownership"], "guest">;
   readonly hypervisors: Pick<HostHypervisors, "of">;
-  readonly startCheck: Pick<StartCheck, "recordOf" | "recordToStart" | "waiver" | "isDeleted" | "leftovers">;
+  readonly startCheck: Pick<StartCheck, "recordOf" | "recordToStart" | "waiver" | "isSuccessor" | "leftovers">;
   readonly policyService: { refreshPools(): Promise<void> };
 }
 
@@ -94,7 +94,7 @@ export class HostRequirements implements RequirementPorts {
         mayHaveRun:
           epoch > 0 &&
           !(view?.owned === true && isFirstEpoch(epoch)) &&
-          !startCheck.isDeleted(promise.name) &&
+          !startCheck.isSuccessor(promise.name) &&
           !hasNeverRun(this.#deps.policy.guests.get(promise.name), view, startCheck.recordOf(promise.name)),
         volumePath: volumePath(promise, settings),
       });

@@ -43,3 +43,11 @@ export function nextStateVersion(
 export function isRecordCurrent(held: StateVersion | undefined, required: StateVersion | undefined): boolean {
   return required === undefined || (held !== undefined && compareStateVersions(held, required) >= 0);
 }
+
+/**
+ * Returns a version that the record of a guest's former name must have reached, in place of the guest's own. That record
+ * then says which version of the guest's own is its last. No host's name begins with a slash.
+ */
+export function versionUnder(name: string, { epoch, serial }: StateVersion): StateVersion {
+  return { epoch, serial, host: versionHost(`/${name}`) };
+}

@@ -1,6 +1,6 @@
 /** If another guest holds a resource, that guest's own register shows whether its resource claim is still valid. */
 
-import { isRecordCurrent } from "../base/state-version.ts";
+import { isRecordCurrent, versionUnder } from "../base/state-version.ts";
 import type { Now } from "../base/time.ts";
 import type { GuestId } from "../base/types.ts";
 import type { RegisterValue } from "../formats/registers.ts";
@@ -81,7 +81,12 @@ function decideResource(
     return;
   }
   const isFree = rules.isMarkFree(held.run.name, found) || isDetached(claimant, attempt, waiting, found);
-  if (isUuid(waiting.guest)) waiting.inheritedVersion = rules.inheritedVersion(found?.run.version);
+  if (isUuid(waiting.guest)) {
+    const version = rules.inheritedVersion(found?.run.version);
+    // The name has been claimed without this UUID since, so its version may be that of another guest's record.
+    const isReused = version !== undefined && held.heldBy !== undefined && found?.run.name !== held.run.name;
+    waiting.inheritedVersion = isReused ? versionUnder(held.heldBy as string, version) : version;
+  }
   if ("leader" in waiting.intent && needsFormerOwners(claimant, waiting.intent.leader))
     waiting.inheritedUnfenced = isFree
       ? (found?.owner === null ? found.run : noRun).unfenced

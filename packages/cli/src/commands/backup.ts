@@ -101,14 +101,15 @@ const backupView: ListView<BackupItem> = {
   columns: [
     {
       title: "GUEST",
-      cell: ({ guest, renamed_to: name = guest, of_present_guest: isPresent }) =>
-        isPresent ? name : `${guest} (former)`,
+      cell: ({ guest, renamed_to: name = guest, of_present_guest: isPresent, in_doubt: isDoubtful }) =>
+        isPresent ? name : `${guest} (${isDoubtful ? "in doubt" : "former"})`,
     },
     { title: "BACKUP", cell: ({ name }) => name },
     { title: "KIND", cell: ({ kind }) => kind },
     { title: "SIZE", cell: ({ bytes }) => formatBytes(bytes) },
     { title: "STATE", cell: ({ state }) => state },
     { title: "NOTE", cell: ({ problem, left_out: leftOut }) => problem ?? (leftOut.join(" ") || "-") },
+    { title: "ID", wide: true, cell: ({ guest_id: id }) => id ?? "-" },
     { title: "PATH", wide: true, cell: ({ path }) => path },
   ],
   name: ({ name }) => name,

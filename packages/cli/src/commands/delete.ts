@@ -9,6 +9,7 @@ import type { SignOptions } from "../policy/sign.ts";
 
 interface Options extends SignOptions {
   readonly disks?: true;
+  readonly id?: string;
   readonly foreignVolumes?: true;
 }
 
@@ -16,6 +17,7 @@ export function define(command: Command, session: Session): void {
   command
     .argument("<guest>", "guest/NAME or NAME")
     .option("--disks", "also delete the image files and Berth's volumes that only this guest uses")
+    .option("--id <id>", "with --disks: those of an earlier guest of this name, as in `berth get former-guests`")
     .option("--foreign-volumes", "with --disks: also delete Ceph images that Berth has not created");
   addChangeOptions(command).action((text: string, options: Options) => deleteGuest(parseGuest(text), options, session));
 }
@@ -23,7 +25,7 @@ export function define(command: Command, session: Session): void {
 async function deleteGuest(guest: string, options: Options, session: Session): Promise<void> {
   if (options.foreignVolumes && !options.disks) throw new CliError("USAGE", "--foreign-volumes needs --disks");
   await runJob(
-    { kind: "delete", guest, disks: options.disks, foreign_volumes: options.foreignVolumes },
+    { kind: "delete", guest, id: options.id, disks: options.disks, foreign_volumes: options.foreignVolumes },
     options,
     session,
     async () => {

@@ -7,7 +7,18 @@ import { addWatchOption, show, type WatchOptions } from "../core/watch.ts";
 import { renderFleetList } from "../lists/fleet-lists.ts";
 import { type HostListOptions, hostKinds, listHost } from "../lists/host-lists.ts";
 
-const kinds = ["guests", "hosts", "networks", "claims", "promises", "holds", "moves", "jobs", "pools"] as const;
+const kinds = [
+  "guests",
+  "hosts",
+  "networks",
+  "claims",
+  "promises",
+  "holds",
+  "moves",
+  "jobs",
+  "pools",
+  "former-guests",
+] as const;
 type Kind = (typeof kinds)[number];
 
 type Options = HostListOptions & AgentOptions & WatchOptions & { readonly details?: true; readonly local?: true };

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { addressHolders, checkLinks, newGuestNotes } from "@berth/agent/commands/new/new-guest-checks";
-import { refuseKeptDisks } from "@berth/agent/commands/shared/remote-guest";
+import { avoidKeptDisks } from "@berth/agent/commands/shared/remote-guest";
 import { newGuestPolicy } from "@berth/agent/converge/new-guest-policy";
 import type { NewGuest } from "@berth/agent/converge/new-guest-schema";
 import { withFollowedPolicy } from "@berth/host-policy/rollout/followed-policy";
@@ -35,7 +35,7 @@ async function create(name: string, options: NewOptions, session: Session): Prom
   const guest = await readNewGuest(name, options, session).catch(asOwnError);
   const { config } = await readDaemonConfig(options, session);
   if (options.push !== true) return print(guest, config, options, session).catch(asOwnError);
-  await runJob({ kind: "new", definition: guest }, options, session, async () => refuseLocalDisk(guest, config));
+  await runJob({ kind: "new", definition: guest }, options, session);
 }
 
 /** Makes those checks of the command that need no fleet. */
@@ -59,7 +59,7 @@ async function print(guest: NewGuest, config: BerthConfig, options: NewOptions, 
   session.data(newGuestPolicy({ ...guest, tags: await creationTags(guest.name, config.stateDir) }));
 }
 
-/** An agent of this release checks that on every host, but there may be none, or an older one. */
+/** An agent checks that on every host, but there may be none. */
 function refuseLocalDisk({ name, image, pool }: NewGuest, { volumeDir }: BerthConfig): void {
   const disk = `${volumeDir}/${name}.qcow2`;
   if (pool !== undefined || !existsSync(disk)) return;
@@ -72,7 +72,7 @@ function refuseLocalDisk({ name, image, pool }: NewGuest, { volumeDir }: BerthCo
 /** Policy can be written without a fleet or its agent, so only a refusal counts. */
 async function checkName(guest: NewGuest, options: NewOptions, session: Session): Promise<void> {
   try {
-    await refuseKeptDisks(guest, fleetAccess(await connect(options, session)));
+    await avoidKeptDisks(guest, undefined, fleetAccess(await connect(options, session)));
   } catch (error) {
     if (error instanceof AgentError && error.code === "REFUSED") throw error;
   }

@@ -18,6 +18,8 @@ import { printOutcomes } from "../output/outcomes.ts";
 interface Options extends JobOptions, SourceOptions {
   readonly at?: string;
   readonly backup?: string;
+  readonly id?: string;
+  readonly keptDisks?: true;
   readonly as?: string;
   readonly pool?: string;
   readonly host?: string;
@@ -32,6 +34,8 @@ export function define(command: Command, session: Session): void {
       'use the last backup up to the end of this day or time, as in 2d, yesterday or "2026-12-01 14:30"',
     )
     .option("--backup <name>", "use this backup, as in `berth backup list`")
+    .option("--id <id>", "restore this earlier guest of the name, as in `berth get former-guests`")
+    .option("--kept-disks", "with --id: promise it again on the disks that it has kept, instead of using a backup")
     .option("--as <name>", "restore a copy beside the guest, with its own identity and its links down")
     .option("--pool <name>", "the pool of the new disks (default: where the old ones are)")
     .option("--host <class>", "hosts that may run a guest which policy does not promise (default: as before)")
@@ -42,10 +46,10 @@ export function define(command: Command, session: Session): void {
 }
 
 async function restore(text: string | undefined, options: Options, session: Session): Promise<void> {
-  const { at, backup, as, pool, host: hostClass, all } = options;
+  const { at, backup, id, keptDisks, as, pool, host: hostClass, all } = options;
   if ((text === undefined) !== (all === true)) throw new CliError("USAGE", "give either a guest or --all");
-  if (all && (backup ?? as ?? hostClass ?? options.plan) !== undefined)
-    throw new CliError("USAGE", "--all cannot be combined with --backup, --as, --host or --plan");
+  if (all && (backup ?? id ?? keptDisks ?? as ?? hostClass ?? options.plan) !== undefined)
+    throw new CliError("USAGE", "--all cannot be combined with --backup, --id, --as, --host or --plan");
   if (as !== undefined) requireGuestName(as);
   if (hostClass !== undefined) requireHostClass(hostClass);
   const time = at === undefined ? undefined : new Date(parseLimit("--at", at, session.terminal.nowMs())).toISOString();
@@ -53,6 +57,8 @@ async function restore(text: string | undefined, options: Options, session: Sess
     kind: "restore",
     at: time,
     backup,
+    id,
+    kept_disks: keptDisks,
     as,
     pool,
     host_class: hostClass,
@@ -66,7 +72,8 @@ async function restore(text: string | undefined, options: Options, session: Sess
     { ...options, output: "table" },
     session,
     async (plan) => {
-      if (!options.dryRun) await (plan.steps[1] === "policy" ? confirmAction : confirmLoss)([], options, session);
+      if (!options.dryRun)
+        await (keptDisks || plan.steps[1] === "policy" ? confirmAction : confirmLoss)([], options, session);
     },
   );
   if (options.dryRun) return;
@@ -86,6 +93,9 @@ async function restoreAll(request: Omit<CommandOf<"restore">, "guest">, options:
   const { items: backups } = await client.backupList({ from, fleet }).catch(asOwnError);
   const { items: promised } = await client.backupCoverage();
   const backedUp = new Set(backups.map((each) => each.renamed_to ?? each.guest));
+  // A renamed guest that has lost its record knows only its tag.
+  for (const { guest, id } of promised)
+    if (id && backups.some((each) => each.guest_id?.startsWith(id))) backedUp.add(guest);
   const hasBackup = (guest: string) => backedUp.has(guest);
   for (const guest of backedUp)
     if (!promised.some((each) => each.guest === guest))

@@ -18,7 +18,7 @@ import { jobView } from "../views/job-view.ts";
 import { poolView } from "../views/pool-view.ts";
 import { refuseMissing } from "./host-lists.ts";
 
-type Kinds = keyof ListItems | "holds" | "moves";
+type Kinds = keyof ListItems | "holds" | "moves" | "former-guests";
 
 const views: { readonly [Kind in keyof ListItems]: ListView<ListItems[Kind]> } = {
   guests: fleetGuestView,
@@ -51,6 +51,10 @@ export async function renderFleetList(
   if (kind === "holds") {
     const { holdView } = await import("../hold/hold-view.ts");
     return screenOf(request, holdView, await client.holds(), session);
+  }
+  if (kind === "former-guests") {
+    const { formerGuestView } = await import("../views/former-guest-view.ts");
+    return screenOf(request, formerGuestView, await client.formerGuests(), session);
   }
   if (kind === "moves") {
     const [{ moveView }, { listMoves }] = await Promise.all([

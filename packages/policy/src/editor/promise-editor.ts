@@ -81,6 +81,11 @@ export class PromiseEditor {
     }
   }
 
+  setName(name: string): void {
+    const { file, from, to } = this.#span(this.#promise, () => true);
+    this.#edits.push({ file, from, to, text: quoted(name) });
+  }
+
   /** Sets an attribute of the promise's `environment_resources` body. */
   setResource(name: string, value: string): void {
     const body = this.#ownBody("environment_resources");

@@ -1,4 +1,11 @@
-import type { CloudLogin, EnvironmentResources, GuestPromise, StaticAddresses } from "@berth/model";
+import {
+  type CloudLogin,
+  type EnvironmentResources,
+  type GuestPromise,
+  type GuestType,
+  isManagedType,
+  type StaticAddresses,
+} from "@berth/model";
 import type { PromiseIteration } from "../evaluate/run-promise.ts";
 import type { AttributeReader } from "./environment-attributes.ts";
 import { listAdvice, type MetaTag, metaTags, parseMetaTag } from "./meta-tags.ts";
@@ -22,10 +29,13 @@ interface Guest {
 export const deviceTag = "libvirt_device";
 export const firmwareTag = "libvirt_firmware";
 export const cacheTag = "berth_disk_cache";
+export const diskFileTag = "berth_disk_file";
+export const idTag = "berth_id";
+export const idPattern = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}(?:\.[\w-]{1,32}){0,8}$/;
 
 /** Whether a tag describes part of a built definition, and so has no place beside `env_spec`. */
 export function isBuildTag(entry: string): boolean {
-  return ["cloud_", deviceTag, firmwareTag, cacheTag].some((prefix) => entry.trim().startsWith(prefix));
+  return ["cloud_", deviceTag, firmwareTag, cacheTag, diskFileTag].some((prefix) => entry.trim().startsWith(prefix));
 }
 
 export function tagValues(meta: readonly string[], tag: string): readonly string[] {
@@ -45,6 +55,7 @@ const lenientTags: readonly (readonly [tag: MetaTag, pattern: RegExp, blocksBuil
   [deviceTag, /^<.*>$/s, true],
   [firmwareTag, /^efi$/, false],
   [cacheTag, /^none$/, false],
+  [diskFileTag, /^[^/\p{Cc}]+\.qcow2$/u, true],
   ["cloud_default_user", /^keep$/, false],
 ];
 
@@ -53,7 +64,7 @@ export function readBuildTags(
   iteration: PromiseIteration,
   reader: AttributeReader,
   guest: Guest,
-): Pick<GuestPromise, "login" | "devices" | "firmware" | "diskCache" | "buildProblem"> {
+): Pick<GuestPromise, "login" | "devices" | "firmware" | "diskCache" | "diskFile" | "id" | "buildProblem"> {
   if (guest.meta.length === 0) return {};
   const { position } = iteration.attributes.get("meta")?.value ?? iteration.promise;
   const known = guest.meta.filter((entry) => parseMetaTag(entry).tag !== undefined);
@@ -82,12 +93,21 @@ export function readBuildTags(
       warn(
         `cloud_key number ${index + 1} has a second key, which sshd takes for a comment; repeat the tag for each key`,
       );
+  const [diskFile, ids] = [tagValues(meta, diskFileTag).at(-1), [...new Set(tagValues(meta, idTag))]];
+  // Without its id, the promise would be taken for another guest.
+  if (ids.length > 1 || ids.some((id) => !idPattern.test(id))) {
+    const why = ids.length > 1 ? "is given twice" : "is not an id that Berth has written";
+    reader.fail("GUEST_META_INVALID", position, `meta: ${idTag} ${why}; \`berth describe\` shows a guest's id`);
+    return {};
+  }
   const buildProblem = problems.find((each) => each?.blocksBuild)?.why;
   return {
     ...(login && { login }),
     ...(devices.length > 0 && { devices }),
     ...(tagValues(meta, firmwareTag).length > 0 && { firmware: "efi" }),
     ...(tagValues(meta, cacheTag).length > 0 && { diskCache: "none" }),
+    ...(diskFile !== undefined && { diskFile }),
+    ...(ids[0] !== undefined && !isManagedType(guest.type as GuestType) && { id: ids[0] }),
     ...(buildProblem && { buildProblem }),
   };
 }

@@ -88,6 +88,20 @@ const table = [
     ],
   ],
   [
+    "berth_disk_file",
+    [
+      "a file name that ends with .qcow2",
+      "The disk of `env_disk` has this name instead of NAME.qcow2, which another guest of that name has or had.",
+    ],
+  ],
+  [
+    "berth_id",
+    [
+      "set by `berth new`, `clone`, `restore` and `rename`",
+      "Says which guest the promise means, and gives it its UUID. Remove it from a promise that you copy.",
+    ],
+  ],
+  [
     "berth_created",
     [
       "set by `berth new` and `berth clone`",

@@ -1,6 +1,5 @@
 /** What a fleet knows of its backups, and which of them belong to a guest. It reads nothing but their manifests. */
-import { volumeNameIn } from "@berth/domain-xml";
-import { type DiskFingerprint, isSameDisk } from "../disks.ts";
+import type { DiskFingerprint } from "../disks.ts";
 
 /** The time of a backup, and the beginning of its job's id. */
 export const folderName = /^\d{8}T\d{6}Z-[\da-f]{8}$/;
@@ -17,9 +16,9 @@ export interface Manifest {
   readonly version: 1;
   readonly guest: string;
   readonly uuid: string;
-  /** Absent if the guest had no record yet. Release 0.5.0 has stored none. */
+  /** Release 0.5.0 has stored none. */
   readonly guestId?: string | undefined;
-  /** Tells guests with one UUID apart, as Berth derives that from the name. It is the name of their first backup. */
+  /** The name of the guest's first backup, by which release 0.5.0 tells guests with one UUID apart. */
   readonly series: string;
   /** Orders the backups of a UUID, whatever the clocks have shown. */
   readonly serial: number;
@@ -29,8 +28,6 @@ export interface Manifest {
   readonly parent?: string | undefined;
   /** The version of the guest's state record at that time. */
   readonly record?: { readonly epoch: number; readonly serial: number } | undefined;
-  /** The guest's `deletedEpoch` at that time, or 0. Release 0.5.0 has stored none. */
-  readonly afterEpoch?: number | undefined;
   readonly disks: readonly BackedUpDisk[];
   readonly files: Readonly<Record<string, { readonly bytes: number; readonly sha256: string }>>;
   /** One sentence for each part of the guest that the backup lacks. */
@@ -48,8 +45,10 @@ export interface Backup extends Manifest {
   /** The name of its folder. */
   readonly name: string;
   readonly check?: BackupCheck | undefined;
-  /** Its folder has the file `deleted.json`: policy has deleted the guest after this backup. */
-  readonly precedesDeletion?: boolean;
+  /** The id of its guest, or null if that is in doubt. Undefined until `withOwners` has assigned it. */
+  readonly owner?: string | null | undefined;
+  /** The owner is not stored yet. */
+  readonly isOwnerInferred?: boolean;
 }
 
 export interface Folder {
@@ -66,17 +65,8 @@ export interface Catalog {
 }
 
 export interface GuestIdentity {
-  /** Absent until the guest has a record. */
-  readonly id?: string | undefined;
+  readonly id: string;
   readonly uuid: string;
-  /** The disks that the guest writes to now. */
-  readonly disks: readonly (DiskFingerprint & { readonly place: string; readonly target: string })[];
-  /** Their backing images, and the disks that it has moved from. */
-  readonly earlierPlaces: readonly string[];
-  /** The last epoch of an earlier guest with its UUID. A new file may have the path and the inode of a deleted one. */
-  readonly deletedEpoch?: number | undefined;
-  /** The series that it was restored from, which it continues even after a deletion. */
-  readonly restoredSeries?: readonly string[];
 }
 
 /** The backups of one UUID. */
@@ -84,7 +74,6 @@ export class GuestBackups {
   /** Newest first. */
   readonly all: readonly Backup[];
   readonly #byName: ReadonlyMap<string, Backup>;
-  readonly #own = new WeakMap<GuestIdentity, ReadonlySet<Backup>>();
 
   constructor(backups: readonly Backup[]) {
     this.all = backups.toSorted((a, b) => b.serial - a.serial || b.createdMs - a.createdMs);
@@ -124,43 +113,13 @@ export class GuestBackups {
   }
 
   /** Returns the backups of this very guest, without those of another that has had its name. Newest first. */
-  of(guest: GuestIdentity): readonly Backup[] {
-    const { deletedEpoch = 0, restoredSeries = [] } = guest;
-    const isRestored = ({ series }: Backup) => restoredSeries.includes(series);
-    const isOfDeleted = ({ record, afterEpoch }: Backup) =>
-      guest.deletedEpoch !== undefined &&
-      ((record?.epoch ?? Infinity) <= deletedEpoch || (afterEpoch ?? Infinity) < deletedEpoch);
-    // Whatever precedes a backup of the deleted guest is not the present guest's either.
-    const deletedSerial = this.all.find(isOfDeleted)?.serial ?? -1;
-    const possible = this.all.filter((backup) => backup.serial > deletedSerial || isRestored(backup));
-    // A deletion that keeps the disks is followed by a rollback or by a successor, and only the file tells which.
-    const markedSerial = this.all.find(({ precedesDeletion }) => precedesDeletion)?.serial ?? -1;
-    const isOwn = (backup: Backup) => {
-      if (backup.serial <= markedSerial) return hasFileOf(backup, guest);
-      if (backup.guestId === undefined || guest.id === undefined) return hasDiskOf(backup, guest);
-      // A guest whose record was lost has got another id, but is still on its file.
-      return backup.guestId === guest.id || hasFileOf(backup, guest);
-    };
-    const { series } = possible.find((backup) => isRestored(backup) || isOwn(backup)) ?? {};
-    return possible.filter((backup) => backup.series === series);
+  of({ id }: GuestIdentity): readonly Backup[] {
+    return this.all.filter(({ owner }) => owner === id);
   }
 
-  isOf(guest: GuestIdentity, backup: Backup): boolean {
-    if (!this.#own.has(guest)) this.#own.set(guest, new Set(this.of(guest)));
-    return this.#own.get(guest)?.has(backup) === true;
-  }
-
-  /**
-   * Groups the backups that may be those of different guests. Release 0.5.0 could continue a deleted guest's series, so
-   * the present guest is asked too. A new file may even have a deleted one's inode, so each deletion ends a group.
-   */
-  byOwner(present: GuestIdentity | undefined): readonly (readonly Backup[])[] {
-    let deletions = 0;
-    const ownerOf = (backup: Backup) => {
-      if (backup.precedesDeletion) deletions += 1;
-      return `${deletions} ${present && this.isOf(present, backup) ? "present" : backup.series}`;
-    };
-    return [...Map.groupBy(this.all, ownerOf).values()];
+  /** Groups the backups by guest. Those in doubt form one group for each series. */
+  byOwner(): readonly (readonly Backup[])[] {
+    return [...Map.groupBy(this.all, ({ owner, series }) => owner ?? series).values()];
   }
 
   lastGood(among: readonly Backup[]): Backup | undefined {
@@ -184,21 +143,4 @@ const chainMax = 40;
 /** Returns the year and month in a backup's name, as one number. */
 export function monthOf({ name }: Pick<Folder, "name">): number {
   return Number(name.slice(0, 6));
-}
-
-function hasFileOf({ disks }: Backup, guest: GuestIdentity): boolean {
-  return disks.some((saved) => guest.disks.some((disk) => isSameDisk(saved, disk) && saved.inode === disk.inode));
-}
-
-/** A local disk gets another fingerprint whenever a migration copies it, so only its path counts. */
-function hasDiskOf({ disks }: Backup, guest: GuestIdentity): boolean {
-  return disks.some((saved) => {
-    // A successor may have been given the earlier guest's disk as a further one.
-    const candidates = guest.disks.filter(({ target }) => target === saved.target);
-    const current = (candidates.length > 0 ? candidates : guest.disks).find(({ place }) => place === saved.place);
-    if (current === undefined) return guest.earlierPlaces.includes(saved.place);
-    const isComparable = [saved, current].every(({ shared, ids }) => shared && ids.length > 0);
-    // The name of a pool's volume is never used twice.
-    return !isComparable || volumeNameIn(saved.place) !== undefined || isSameDisk(saved, current);
-  });
 }

@@ -1,5 +1,6 @@
 /** Decides which backup a restore uses, and what `berth restore --all` may replace. */
 import type { FirmwareTraits } from "@berth/domain-xml";
+import { answersTo } from "../identity/promise-meaning.ts";
 import { Refusal } from "../refusal.ts";
 import { isComplete, type StateRecord } from "../state-record.ts";
 import { type Backup, type Catalog, GuestBackups, type GuestIdentity } from "./catalog.ts";
@@ -8,28 +9,54 @@ export interface BackupChoice {
   readonly guest: string;
   /** The fleet's present guest of that name, if it is known. */
   readonly identity?: GuestIdentity | undefined;
+  /** The ids of the guests that have had the name, and of those that policy promises under any name. */
+  readonly earlierIds?: readonly string[];
+  readonly presentIds?: ReadonlySet<string | undefined>;
+  /** The id of one guest of that name, or a part of it. */
+  readonly id?: string | undefined;
   /** The last backup up to this time counts. */
   readonly atMs?: number | undefined;
   /** The name of one backup. */
   readonly name?: string | undefined;
 }
 
-/** Returns the backups of a name, and those that its present guest has under a former one. Newest first. */
-export function backupsNamed(catalog: Catalog, { guest, identity }: BackupChoice): readonly Backup[] {
-  const own = (identity && GuestBackups.byUuid(catalog).get(identity.uuid)?.of(identity)) ?? [];
-  const all = new Set([...own, ...catalog.backups.filter((backup) => backup.guest === guest)]);
-  return [...all].sort((a, b) => (a.uuid === b.uuid ? b.serial - a.serial : b.createdMs - a.createdMs));
+/** Returns all backups of the guests that have or have had a name. Newest first. */
+export function backupsNamed({ backups }: Catalog, choice: BackupChoice): readonly Backup[] {
+  const { guest, identity, earlierIds = [] } = choice;
+  const named = backups.filter((each) => each.guest === guest);
+  const owners = new Set([identity?.id, ...earlierIds, ...named.map(({ owner }) => owner)].filter(Boolean));
+  // After a rebuild, a guest may have lost its record and know only its tag.
+  const isTagged = ({ owner }: Backup) => owner && identity !== undefined && answersTo(owner, identity.id);
+  return backups
+    .filter((each) => each.guest === guest || owners.has(each.owner) || isTagged(each))
+    .sort((a, b) => (a.uuid === b.uuid ? b.serial - a.serial : b.createdMs - a.createdMs));
+}
+
+/** Returns the one id of which `part` is a part. @throws Refusal */
+export function chooseId(ids: readonly (string | null | undefined)[], part: string, guest: string): string {
+  const matching = [...new Set(ids)].filter((id): id is string => id?.includes(part) === true);
+  if (matching.includes(part) || matching.length === 1) return matching.includes(part) ? part : (matching[0] as string);
+  throw new Refusal(`${matching.length === 0 ? "no guest" : "more than one guest"} named ${guest} has the id ${part}`);
 }
 
 /** Never falls back to an older backup than the one asked for, because that would lose more data. @throws Refusal */
 export function chooseBackup(catalog: Catalog, choice: BackupChoice) {
-  const { guest, identity, atMs = Number.POSITIVE_INFINITY, name } = choice;
+  const { guest, identity, presentIds, atMs = Number.POSITIVE_INFINITY, name } = choice;
   const byUuid = GuestBackups.byUuid(catalog);
-  const own = new Set(identity && byUuid.get(identity.uuid)?.of(identity));
-  const matching = backupsNamed(catalog, choice).filter(
-    (each) => each.createdMs <= atMs && each.name === (name ?? each.name),
-  );
-  const backup = matching.find((each) => own.has(each)) ?? matching[0];
+  const named = backupsNamed(catalog, choice);
+  const owners = named.map(({ owner }) => owner);
+  const isOwn = ({ owner }: Backup) => identity !== undefined && owner === identity.id;
+  // `--at` must not reach back to an earlier guest of the name.
+  const last = named.find(isOwn) ?? named.find(({ owner }) => owner && !presentIds?.has(owner)) ?? named[0];
+  const owner = choice.id === undefined ? last?.owner : chooseId(owners, choice.id, guest);
+  const isChosen = (each: Backup) => (name === undefined ? each.owner === owner : each.name === name);
+  const backup = named.find((each) => each.createdMs <= atMs && isChosen(each));
+  const doubtful = named.find((each) => each.owner === null && each.createdMs <= atMs);
+  const isDoubtfulNewer = doubtful && (backup === undefined || named.indexOf(doubtful) <= named.indexOf(backup));
+  if (name === undefined && choice.id === undefined && isDoubtfulNewer)
+    throw new Refusal(
+      `the backup ${doubtful.name} may be of another guest that has had the name ${guest}; choose a backup with --backup`,
+    );
   if (backup === undefined)
     throw new Refusal(`${guest} has no ${(name ?? choice.atMs) === undefined ? "" : "such "}backup`);
   const backups = byUuid.get(backup.uuid) as GuestBackups;
@@ -42,7 +69,7 @@ export function chooseBackup(catalog: Catalog, choice: BackupChoice) {
   if (missing !== undefined)
     throw new Refusal(`the backup ${backup.name} is damaged: ${missing}; choose another one with --at`);
   // A restore verifies the chain itself, and the cause of an earlier verdict may be gone.
-  return { backup, isOwn: own.has(backup), earlierDamage: backups.problemOf(backup) };
+  return { backup, isOwn: isOwn(backup), earlierDamage: backups.problemOf(backup) };
 }
 
 export type DiskSurvival =

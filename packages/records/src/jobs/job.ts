@@ -49,6 +49,10 @@ const traits = {
   /** These two change nothing of a guest, so they never count as begun, and wait whenever they have to yield. */
   "back-up": { runsAnywhere: true },
   "verify-backups": { runsAnywhere: true },
+  /** Gives a guest that is off its id, unless it has one. */
+  identify: { isReversible: true, isRepeatable: true },
+  /** Defines a renamed guest under its new name. */
+  "take-name": { isRepeatable: true, runsAnywhere: true },
   /** Fills new volumes from a backup. */
   restore: { gives: "created", isReversible: true, runsAnywhere: true },
   /** Gives a guest that is off its restored disks and firmware state. */

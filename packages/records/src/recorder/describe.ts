@@ -15,9 +15,10 @@ import {
 } from "@berth/domain-xml";
 import { type DiskFingerprint, type FoundDisk, fingerprintOf, isFound, isSameDisk } from "../disks.ts";
 import { withDigest } from "../firmware-digest.ts";
+import { continuesRecord } from "../identity/guest-id.ts";
+import type { MeaningPorts } from "../identity/promise-meaning.ts";
 import type { DiskPorts } from "../ports.ts";
 import { extended, rememberedMax } from "../record-extension.ts";
-import type { RecordStore } from "../record-store.ts";
 import { Refusal } from "../refusal.ts";
 import { isSameValue } from "../same-value.ts";
 import { describeShares } from "../shares.ts";
@@ -30,8 +31,9 @@ import { unopenedImages } from "./unopened-images.ts";
 
 export interface DescribePorts
   extends SizePorts,
+    MeaningPorts,
     Pick<DiskPorts, "inspectDisks" | "readFirmware" | "backingChain" | "imageDigest"> {
-  readonly records: Pick<RecordStore, "get">;
+  readonly records: MeaningPorts["records"];
   /** False for embedded and test guests, which write no data. */
   hasMemory(guest: GuestId): boolean;
   /** The policy text that was last applied to a domain, and the definition that it produced. */
@@ -55,6 +57,8 @@ export interface Circumstances {
   readonly isSameRun?: boolean;
   /** @default "same run" */
   readonly images?: ImageOccasion;
+  /** Firmware state that the guest's backup lacks must not return from the earlier record. */
+  readonly isRestored?: boolean;
 }
 
 export type Content = Omit<StateRecord, "epoch" | "serial" | "host">;
@@ -80,7 +84,7 @@ export function* describe(
   ports: DescribePorts,
   guest: GuestId,
   { inactive, active, hasRunSince, jobs }: Definitions,
-  { isSameRun = false, images: occasion = "same run" }: Circumstances = {},
+  { isSameRun = false, images: occasion = "same run", isRestored = false }: Circumstances = {},
 ): Task<Description> {
   const [defined, live] = [rootOf(inactive), active === undefined ? undefined : rootOf(active)];
   const uuid = uuidIn(inactive);
@@ -89,7 +93,9 @@ export function* describe(
   const sourcesOf = (root: XmlElement) => writtenDisks(root).map(({ source }) => source.place);
   const xml = isSameValue(sourcesOf(merged), sourcesOf(defined)) ? inactive : writeXml(merged);
   const last = ports.records.get(guest);
-  const held = last?.uuid === uuid ? last : undefined;
+  // A deleted guest's record says which of the images that remain are outdated.
+  const isFollowed = last?.uuid === uuid && last.extension?.off === "deleted";
+  const held = last && (isFollowed || continuesRecord(ports, last, uuid)) ? last : undefined;
   const isRunning = live !== undefined && occasion !== "at home";
   // Convergence forgets the applied policy of a guest that it deletes, but a rollback needs it.
   const recorded = isRunning || !held?.applied ? undefined : held.policy && { applied: held.xml, ...held.policy };
@@ -98,7 +104,13 @@ export function* describe(
   const formerUuids = [...(last?.extension?.formerUuids ?? []), last?.uuid ?? uuid].filter((each) => each !== uuid);
   const base = extended<Content>(
     { guest, uuid, xml, ...(inForce && { policy: inForce }), disks: [], firmware: [] },
-    { ...held?.extension, keptMs: undefined, formerUuids: formerUuids.slice(-rememberedMax) },
+    {
+      ...held?.extension,
+      ...(isFollowed && { formerNames: undefined }),
+      keptMs: undefined,
+      isReturning: undefined,
+      formerUuids: formerUuids.slice(-rememberedMax),
+    },
   );
   if (!ports.hasMemory(guest)) return { content: base, changing: [], isIncomplete: false };
 
@@ -116,7 +128,7 @@ export function* describe(
   const shares = isRunning ? yield* describeShares(ports, live, held, isSameRun) : held?.extension?.shares;
   const lacksShare = isRunning && shares?.some(({ ids }) => ids.length === 0) === true;
 
-  const before = held?.firmware ?? [];
+  const before = isRestored ? [] : (held?.firmware ?? []);
   const firmwareAt = live === undefined ? before.map(locationOf) : firmwareLocations(live);
   const found = firmwareAt.length === 0 ? [] : yield* ports.readFirmware(firmwareAt);
   const isHiding = ({ path, shared }: RecordedFirmware) =>

@@ -1,14 +1,12 @@
 /** Keeps a guest's snapshots and checkpoints in its record while the hypervisor lacks them, and puts them back. */
 import type { GuestId } from "@berth/claims";
+import { type MeaningPorts, meantRecord } from "../identity/promise-meaning.ts";
 import type { HistoryPorts } from "../ports.ts";
 import type { ExtensionChange } from "../record-extension.ts";
-import type { RecordStore } from "../record-store.ts";
 import type { StoredRecord } from "../state-record.ts";
 import { attempt, type Task } from "../task.ts";
 
-interface Ports extends HistoryPorts {
-  readonly records: Pick<RecordStore, "get">;
-}
+type Ports = HistoryPorts & MeaningPorts;
 
 export class HistoryKeeper {
   /** The guests whose snapshots must stay out of the hypervisor, because libvirt migrates no guest that has any. */
@@ -32,7 +30,10 @@ export class HistoryKeeper {
 
   /** Returns what to change in the guest's next record. The recorded history stays if the current one is unknown. */
   *read(guest: GuestId): Task<ExtensionChange> {
-    const { history: recorded, isHistoryDetached } = this.#ports.records.get(guest)?.extension ?? {};
+    const held = this.#ports.records.get(guest);
+    // The snapshots of a removed guest must not go to the next guest of its name.
+    const isOwn = held?.extension?.off === undefined || meantRecord(this.#ports, guest) !== undefined;
+    const { history: recorded, isHistoryDetached } = (isOwn && held?.extension) || {};
     const isMissing = recorded !== undefined && (isHistoryDetached === true || this.#unrestored.has(guest));
     const unchanged: ExtensionChange = isMissing ? { isHistoryDetached: true } : {};
     if (isMissing && this.migrating.has(guest)) return unchanged;

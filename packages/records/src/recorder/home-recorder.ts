@@ -8,13 +8,12 @@ import { endsWith, type GuestId, isRecordCurrent, versionHost } from "@berth/cla
 import { withDomainName } from "@berth/domain-xml";
 import { detachedDisks } from "../detached-disks.ts";
 import { type FoundDisk, isSameDisk } from "../disks.ts";
-import { builtPredecessorDisks } from "../displaced-guests.ts";
-import { inheritedDisk } from "../former-disks.ts";
-import type { PolicyPorts } from "../ports.ts";
-import { extended, type OffState } from "../record-extension.ts";
+import { meaningOf, meantRecord } from "../identity/promise-meaning.ts";
+import { hasRequiredRecord } from "../identity/required-record.ts";
+import { type ExtensionChange, extended, type OffState } from "../record-extension.ts";
 import { Refusal } from "../refusal.ts";
 import { outlivedDisks } from "../start/outlived-disks.ts";
-import type { StoredRecord } from "../state-record.ts";
+import { idOf, type StoredRecord } from "../state-record.ts";
 import { attempt, run, sleep, type Task, type TaskQueues } from "../task.ts";
 import { uuidIn } from "../written-disks.ts";
 import { type Content, describe } from "./describe.ts";
@@ -23,10 +22,10 @@ import type { HistoryKeeper } from "./history-keeper.ts";
 import { keptFiles } from "./kept-files.ts";
 import type { RecordWriter, RecordWriterPorts } from "./record-writer.ts";
 
-export interface HomePorts extends RecordWriterPorts, PolicyPorts {
+export interface HomePorts extends RecordWriterPorts {
   /** Whether the last poll found the guest active. */
   isActive(guest: GuestId): boolean;
-  /** Whether policy promises the guest's UUID under another name. */
+  /** Whether the guest of the name's record has another name now. */
   isRenamed(guest: GuestId): boolean;
   endStop(guest: GuestId): void;
   runningJobs(guest: GuestId): Task<RunningJobs | undefined>;
@@ -125,10 +124,6 @@ export class HomeRecorder {
     return this.#deps.queues.inTurn(guest, this.#record(guest, deletedVolumes));
   }
 
-  builtPredecessorDisks(record: StoredRecord): Task<readonly string[]> {
-    return builtPredecessorDisks(this.#ports, record);
-  }
-
   /** Records on behalf of a lost home that the guest's disks are gone. Only shared storage can show that here. */
   recordDeletion(guest: GuestId, deletedVolumes: readonly string[]): Task {
     return this.#deps.queues.inTurn(guest, this.#recordDeletion(guest, deletedVolumes));
@@ -155,6 +150,14 @@ export class HomeRecorder {
    */
   recordRestore(guest: GuestId, epochFloor: number, id?: string): Task {
     return this.#deps.queues.inTurn(guest, this.#recordRestore(guest, epochFloor, id));
+  }
+
+  /**
+   * Gives a guest that has never run its first record, and with that its id. This host becomes its home.
+   * @throws Refusal unless the guest is defined here, is kept off and runs nowhere
+   */
+  recordFirst(guest: GuestId, epochFloor: number, id?: string): Task {
+    return this.#deps.queues.inTurn(guest, this.#recordFirst(guest, epochFloor, id));
   }
 
   /** Whether no host owns the guest or is about to start it. */
@@ -188,23 +191,34 @@ export class HomeRecorder {
   }
 
   *#recordRestore(guest: GuestId, epochFloor: number, id: string | undefined): Task {
+    yield* this.#becomeHome(guest, { history: { packed: "", revertsTo: [] } }, epochFloor, id);
+  }
+
+  *#recordFirst(guest: GuestId, epochFloor: number, id: string | undefined): Task {
     const ports = this.#ports;
-    const [held, inactive] = [ports.records.get(guest), yield* ports.definition(guest, "inactive")];
+    if (meantRecord(ports, guest) !== undefined) return;
+    const isKnown = isRecordCurrent(ports.records.get(guest), ports.guest(guest)?.requiredRecord);
+    if (!isKnown || meaningOf(ports, guest).is !== "new") throw new Refusal(`the record of ${guest} is not here`);
+    const history = yield* this.#deps.history.read(guest);
+    yield* this.#becomeHome(guest, history, epochFloor, id);
+  }
+
+  *#becomeHome(guest: GuestId, history: ExtensionChange, epochFloor: number, id: string | undefined): Task {
+    const ports = this.#ports;
+    const inactive = yield* ports.definition(guest, "inactive");
     if (inactive === undefined) throw new Refusal(`${guest} is not defined here`);
-    // Firmware state that the backup lacks must not return from the earlier record.
-    const records = { get: () => held && { ...held, firmware: [] } };
-    const definitions = { inactive, active: inactive };
-    const { content } = yield* describe({ ...ports, records }, guest, definitions, { images: "at home" });
-    const history = { history: { packed: "", revertsTo: [] }, isHistoryDetached: undefined };
+    const circumstances = { images: "at home", isRestored: true } as const;
+    const { content } = yield* describe(ports, guest, { inactive, active: inactive }, circumstances);
     if (!this.isOff(guest)) throw new Refusal(`${guest} was started meanwhile`);
     const change = {
       ...history,
+      isHistoryDetached: undefined,
       off: "stopped",
       detached: undefined,
       renamedFrom: undefined,
       sizes: undefined,
     } as const;
-    yield* this.#deps.writer.commitRestored(extended(content, change), epochFloor, id);
+    yield* this.#deps.writer.commitAsHome(extended(content, change), epochFloor, id);
     this.#removed.delete(guest);
     this.watch(guest);
   }
@@ -231,10 +245,10 @@ export class HomeRecorder {
     if (held?.applied !== true || held.host !== versionHost(ports.self) || ports.isActive(guest)) return undefined;
     const [view, wanted] = [ports.guest(guest), ports.wantedState(guest)];
     if (wanted === undefined || !this.#deps.isRunning() || ports.isRenamed(guest)) return undefined;
-    if (!isRecordCurrent(held, view?.record?.version ?? view?.requiredRecord)) return undefined;
+    if (!hasRequiredRecord(ports, guest, view?.record?.version ?? view?.requiredRecord)) return undefined;
     const { off, renamedFrom } = held.extension ?? {};
     if (renamedFrom !== undefined && off === undefined && !this.#hasEndedHere(renamedFrom, held)) return undefined;
-    if (wanted !== "removed" && inheritedDisk(ports, held) !== undefined) return "removed";
+    if (wanted !== "removed" && off !== "deleted" && meantRecord(ports, guest) === undefined) return "removed";
     const isClaimed = typeof view?.claim?.owner === "string" && view.claim.epoch > held.epoch;
     if (isClaimed || !this.isKeptOff(guest)) return off && "wanted";
     // An earlier release's record of a removed guest may be older than one under another name (renames.ts).
@@ -243,7 +257,9 @@ export class HomeRecorder {
 
   /** Whether the run under a former name is over, and the record is its last one. */
   #hasEndedHere(former: GuestId, held: StoredRecord): boolean {
-    const view = this.#ports.guest(former);
+    const [view, last] = [this.#ports.guest(former), this.#ports.records.get(former)];
+    // Another guest has got the name, which it does only once this one has left it.
+    if (last !== undefined && idOf(last) !== idOf(held)) return true;
     if (this.#ports.isActive(former) || view?.owned === true) return false;
     const isClaimed = typeof view?.claim?.owner === "string" && view.claim.epoch > held.epoch;
     return (
@@ -275,11 +291,14 @@ export class HomeRecorder {
   *#describe(held: StoredRecord, off: OffState, deletedVolumes: readonly string[]): Task<Content> {
     const ports = this.#ports;
     const { guest } = held;
-    const detached = detachedDisks(ports, held);
+    const isMeant = meantRecord(ports, guest) !== undefined;
+    const detached = isMeant ? detachedDisks(ports, held) : (held.extension?.detached ?? []);
     const { name, inactive } = yield* this.#definitionOf(held);
     if (inactive === undefined) return yield* this.#withoutDefinition(held, { off, detached }, deletedVolumes);
     const uuid = uuidIn(inactive);
     if (uuid !== held.uuid && uuid !== (ports.promisedUuid(guest) ?? uuid)) return extended(held, { off });
+    // The domain may be that of the name's next guest, which gets its record when it starts.
+    if (!isMeant && held.extension?.off !== "deleted") return extended(held, { off });
     const history = yield* this.#deps.history.read(name);
     const jobs = yield* ports.runningJobs(guest);
     const { content } = yield* describe(ports, guest, { inactive, active: inactive, jobs }, { images: "at home" });
@@ -324,9 +343,10 @@ export class HomeRecorder {
     if (!endsWith("state record", isGone ? "disk deletion" : "deletion"))
       return extended(held, { ...change, ...keptFiles(held, found) });
     const retired = yield* outlivedDisks(this.#ports, held);
+    const { formerUuids, formerNames } = extension ?? {};
     return extended<Content>(
       { guest, uuid, xml, disks: [], firmware: [] },
-      { off: "deleted", formerUuids: extension?.formerUuids, deletedEpoch: held.epoch, retired },
+      { off: "deleted", formerUuids, formerNames, deletedEpoch: held.epoch, retired },
     );
   }
 

@@ -7,11 +7,11 @@ import type { StateRecord } from "../state-record.ts";
  * written after the removal may be a successor's, and the earlier backups no longer count for it.
  * @param found what this host has at the paths of the record's disks
  */
-export function keptFiles({ disks, epoch, extension }: StateRecord, found: readonly FoundDisk[]): ExtensionChange {
+export function keptFiles({ disks, extension }: StateRecord, found: readonly FoundDisk[]): ExtensionChange {
   const times = disks.flatMap(({ source }, index) => {
     const stamp = found[index]?.stamp;
     return stamp === undefined ? [] : [[source.place, stamp.modifiedMs] as const];
   });
   const keptMs = { ...Object.fromEntries(times), ...extension?.keptMs };
-  return { keptMs, ...(times.some(([place, ms]) => keptMs[place] !== ms) && { deletedEpoch: epoch }) };
+  return { keptMs, ...(times.some(([place, ms]) => keptMs[place] !== ms) && { wasRewritten: true }) };
 }

@@ -8,8 +8,9 @@ import {
   type RecordedReplicas,
   versionHost,
 } from "@berth/claims";
-import { displacedBy, remainingDisplaced } from "../displaced-guests.ts";
-import { identify } from "../guest-id.ts";
+import { displacedBy, remainingDisplaced } from "../identity/displaced-guests.ts";
+import { identify, newId } from "../identity/guest-id.ts";
+import { guestsOfUuid } from "../identity/known-guests.ts";
 import type { BasePorts } from "../ports.ts";
 import { extended } from "../record-extension.ts";
 import type { RecordStore } from "../record-store.ts";
@@ -21,7 +22,7 @@ import { attempt, type Task } from "../task.ts";
 import { type Content, type DescribePorts, describe } from "./describe.ts";
 
 export interface RecordWriterPorts extends BasePorts, DescribePorts, ReplicaSources {
-  readonly records: Pick<RecordStore, "get" | "offer">;
+  readonly records: DescribePorts["records"] & Pick<RecordStore, "offer">;
   /** Undefined if the hypervisor has no such domain. Fails if it does not respond or withholds passwords. */
   definition(guest: GuestId, which: "active" | "inactive"): Task<string | undefined>;
   randomId(): string;
@@ -68,9 +69,8 @@ export class RecordWriter {
     }
     const held = ports.records.get(guest);
     const replicas = held?.replicas && { replicas: replicasOf(ports, guest).recorded };
-    const content = extended(this.#identified({ ...described, ...replicas }, held), {
-      displaced: displacedBy(described, held),
-    });
+    const identified = this.#identified({ ...described, ...replicas }, held);
+    const content = extended(identified, { displaced: displacedBy(identified, held) });
     const next = nextStateVersion(ports.self, epoch, held, view.record?.version);
     const isOwn = held !== undefined && held.host === next.host && held.epoch === next.epoch;
     const isSame = isOwn && isSameValue({ ...held, serial: next.serial }, { ...content, ...next, applied: true });
@@ -91,33 +91,42 @@ export class RecordWriter {
   *commitAtHome(held: StoredRecord, described: Content): Task {
     const { guest, epoch, serial, host, replicas } = held;
     const isDeleted = described.extension?.off === "deleted";
-    const displaced = isDeleted ? yield* remainingDisplaced(this.#ports, held) : displacedBy(described, held);
+    const identified = this.#identified(described, held);
+    const displaced = isDeleted ? yield* remainingDisplaced(this.#ports, held) : displacedBy(identified, held);
     if (isDeleted && this.#ports.records.get(guest) !== held) return;
-    const content = extended(this.#identified(described, held), { displaced });
+    const content = extended(identified, { displaced });
     const record = { ...content, ...(replicas && { replicas }), epoch, serial, host, applied: true };
     if (!isSameValue(record, held)) yield* this.#store({ ...record, serial: serial + 1 });
   }
 
   /**
-   * Stores the record of a guest that was restored here. It has the epoch of the last claim, so that the next run
-   * outranks it, and a serial above any that a lost home may have reached meanwhile.
-   * @param id that of the guest which continues. Without it, the restored guest is a new one.
+   * Stores the record of a guest that was restored here, or that has never run. It has the epoch of the last claim, so
+   * that the next run outranks it, and a serial above any that a lost home may have reached meanwhile.
+   * @param id that of the guest which continues. Without it, the guest is a new one.
    */
-  *commitRestored(described: Content, epochFloor: number, id = this.#ports.randomId()): Task {
-    const { self, records, guest: viewOf } = this.#ports;
-    const [held, view] = [records.get(described.guest), viewOf(described.guest)];
+  *commitAsHome(described: Content, epochFloor: number, id?: string): Task {
+    const ports = this.#ports;
+    const { guest, uuid } = described;
+    const [held, view] = [ports.records.get(guest), ports.guest(guest)];
     const epoch = Math.max(epochFloor, view?.claim?.epoch ?? 0);
-    const next = nextStateVersion(self, epoch, held, view?.record?.version, view?.requiredRecord);
+    const earlier = guestsOfUuid(ports, uuid).find((each) => each.id === id);
+    const next = nextStateVersion(ports.self, epoch, held, earlier, view?.record?.version, view?.requiredRecord);
     const replicas = held?.replicas?.filter(({ resource }) => placesOf(described).some((at) => at.includes(resource)));
-    // A restored guest has new disks, so only its UUID shows that it has returned.
-    const displaced = displacedBy(described, held).filter(({ uuid }) => uuid !== described.uuid);
-    const content = extended(described, { displaced, id, wasRemoved: undefined });
+    const formerNames = earlier && earlier.name !== guest && { formerNames: [earlier.name] };
+    const identified = extended(described, {
+      ...formerNames,
+      id: id ?? newId(ports.promisedId(guest) ?? uuid, ports.randomId()),
+      wasRemoved: undefined,
+      wasRewritten: undefined,
+      deletedId: undefined,
+    });
+    const content = extended(identified, { displaced: displacedBy(identified, held) });
     const version = { ...next, serial: next.serial + unseenSerials };
     yield* this.#store({ ...content, ...(replicas?.length && { replicas }), ...version, applied: true });
   }
 
   #identified(described: Content, held: StateRecord | undefined): Content {
-    return extended(described, identify(described, held, this.#ports.randomId));
+    return extended(described, identify(this.#ports, described, held));
   }
 
   /** Persists the record before publishing it: after a crash, the voters must not name a record that no host has. */

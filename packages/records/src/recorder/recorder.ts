@@ -29,7 +29,7 @@ import { RecordWriter } from "./record-writer.ts";
 import { type GatePorts, type PolledGuest, RecordingGate } from "./recording-gate.ts";
 
 export interface RecorderPorts extends HomePorts, GatePorts, HistoryPorts {
-  readonly records: Pick<RecordStore, "get" | "offer" | "guests">;
+  readonly records: HomePorts["records"] & Pick<RecordStore, "guests">;
   /** Whether policy promises the guest, and it runs on the fleet's hosts. */
   isHosted(guest: GuestId): boolean;
   /** Whether policy names the guest without defining it. */

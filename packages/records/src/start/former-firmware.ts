@@ -2,25 +2,31 @@
  * Keeps a new guest from using an earlier one's UEFI variables and TPM. libvirt finds both by the guest's name or by its
  * UUID, which Berth derives from the name, and they remain on every host that the earlier guest has run on.
  */
+
 import { endsWith, type GuestId, isRecordCurrent, type PromisedGuest } from "@berth/claims";
-import { type FirmwareLocation, firmwareLocations, parseXml } from "@berth/domain-xml";
+import { type FirmwareLocation, firmwareLocations, parseXml, withFirmwareAt, writeXml } from "@berth/domain-xml";
 import type { FoundFirmware } from "../disks.ts";
 import { knownPlaces } from "../former-disks.ts";
-import type { BasePorts, DiskPorts, PolicyPorts } from "../ports.ts";
+import { guestsNamed } from "../identity/known-guests.ts";
+import { ownVariablesPath } from "../identity/own-variables.ts";
+import { type MeaningPorts, meaningOf, meantRecord } from "../identity/promise-meaning.ts";
+import type { BasePorts, DiskPorts } from "../ports.ts";
 import type { RecordStore } from "../record-store.ts";
 import type { Task } from "../task.ts";
+import { uuidIn } from "../written-disks.ts";
 import { firmwareNames } from "./firmware.ts";
 import { hasNeverRun } from "./first-start.ts";
 
 export interface FormerFirmwarePorts
   extends Pick<BasePorts, "guest" | "log">,
     Pick<DiskPorts, "inspectFirmware">,
-    Pick<PolicyPorts, "promisedUuid"> {
-  readonly records: Pick<RecordStore, "get">;
+    MeaningPorts {
+  readonly records: MeaningPorts["records"] & Pick<RecordStore, "withFirmwareAt">;
   /** The guest's promise, if Berth builds its definition. */
   builtPromise(guest: GuestId): Pick<PromisedGuest, "mode" | "hasNoEarlierCopy"> | undefined;
   statedXml(guest: GuestId): string | undefined;
   definitionOf(guest: GuestId): Task<string | undefined>;
+  define(guest: GuestId, xml: string, reason: string): Task;
   /** Renames a file or directory durably, and returns its new path. */
   setAside(path: string): Task<string>;
 }
@@ -37,12 +43,14 @@ export class FormerFirmware {
   /** Runs on the owner, once the guest is defined and before its process is created. */
   *beforeStart(guest: GuestId): Task {
     const ports = this.#ports;
+    if (meantRecord(ports, guest) !== undefined) return;
+    yield* this.#avoidRenamedGuests(guest);
     const epoch = ports.records.get(guest)?.epoch ?? 0;
     const [isNew, inherited] = [this.#isNew(guest), this.#inheritedPaths(guest)];
     if (!isNew && inherited.length === 0) return;
     if (!endsWith("firmware files", "succession") || this.#cleared.get(guest) === epoch) return;
     const defined = locationsIn((yield* ports.definitionOf(guest)) ?? "");
-    const locations = defined.filter(({ path }) => isNew || inherited.includes(path));
+    const locations = defined.filter(({ path }) => (isNew || inherited.includes(path)) && !this.#isTaken(guest, path));
     if (locations.length === 0) return;
     const found = yield* ports.inspectFirmware(locations);
     for (const [index, { kind, path }] of locations.entries()) {
@@ -59,6 +67,25 @@ export class FormerFirmware {
     this.#cleared.delete(guest);
   }
 
+  /** A renamed guest keeps the file that libvirt has named after it, so the next guest of that name needs another. */
+  *#avoidRenamedGuests(guest: GuestId): Task {
+    const ports = this.#ports;
+    if (guestsNamed(ports, guest).every(({ name }) => name === guest)) return;
+    const xml = (yield* ports.definitionOf(guest)) ?? "";
+    const parse = parseXml(xml);
+    const taken = locationsIn(xml).find(({ kind, path }) => kind === "nvram" && this.#isTaken(guest, path));
+    if (!parse.ok || taken === undefined || ports.statedXml(guest)?.includes(taken.path)) return;
+    const path = ownVariablesPath(taken.path, uuidIn(xml).slice(0, 8));
+    const own = writeXml(withFirmwareAt(parse.root, "nvram", path));
+    yield* ports.define(guest, own, `a guest that has had its name keeps ${taken.path}`);
+  }
+
+  #isTaken(guest: GuestId, path: string): boolean {
+    return this.#ports.records
+      .withFirmwareAt(path)
+      .some((record) => record.guest !== guest && meantRecord(this.#ports, record.guest) !== undefined);
+  }
+
   /**
    * Returns the earlier guest's paths that a stated definition would get only by its name. A definition that states the
    * path or an earlier UUID may be that of a restored guest, and the files are then its own.
@@ -70,16 +97,17 @@ export class FormerFirmware {
       return [];
     const { off, formerUuids = [] } = held.extension ?? {};
     if (uuid !== undefined && [held.uuid, ...formerUuids].includes(uuid)) return [];
-    const hasOtherDisks = uuid !== undefined && !knownPlaces(held).some((place) => stated.includes(place));
-    if (off !== "deleted" && !(off !== undefined && hasOtherDisks)) return [];
+    const hasOtherDisks = !knownPlaces(held).some((place) => stated.includes(place));
+    if (off !== "deleted" && !(off !== undefined && (hasOtherDisks || uuid === undefined))) return [];
     return locationsIn(held.xml).flatMap(({ path }) => (stated.includes(path) ? [] : path));
   }
 
   #isNew(guest: GuestId): boolean {
     const ports = this.#ports;
     const [promise, view, held] = [ports.builtPromise(guest), ports.guest(guest), ports.records.get(guest)];
-    const followsDeleted = held?.extension?.off === "deleted" && isRecordCurrent(held, view?.record?.version);
-    return promise !== undefined && (followsDeleted || hasNeverRun(promise, view, held));
+    const isSuccessor =
+      held !== undefined && isRecordCurrent(held, view?.record?.version) && meaningOf(ports, guest).is === "new";
+    return promise !== undefined && (isSuccessor || hasNeverRun(promise, view, held));
   }
 }
 

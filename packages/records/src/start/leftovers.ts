@@ -1,17 +1,16 @@
 /** Finds other domains with a guest's name or UUID, which make libvirt refuse its definition. Berth often left them. */
-import { type GuestId, type HostId, versionHost } from "@berth/claims";
+import { type GuestId, versionHost } from "@berth/claims";
 import { operands } from "@berth/model";
-import type { PolicyPorts } from "../ports.ts";
-import type { StoredRecord } from "../state-record.ts";
+import { guestsNamed } from "../identity/known-guests.ts";
+import { type MeaningPorts, meaningOf, meantRecord } from "../identity/promise-meaning.ts";
+import { idOf } from "../state-record.ts";
 
 export interface DefinedDomain {
   readonly name: string;
   readonly uuid: string;
 }
 
-export interface LeftoverPorts extends PolicyPorts {
-  readonly self: HostId;
-  readonly records: { get(guest: GuestId): StoredRecord | undefined };
+export interface LeftoverPorts extends MeaningPorts {
   /** The domains with this name or this UUID that were off at the last poll. */
   inactiveDomains(name: string, uuid: string): readonly DefinedDomain[];
 }
@@ -24,23 +23,34 @@ export interface Leftovers {
 }
 
 export function leftoversOf(ports: LeftoverPorts, guest: GuestId): Leftovers {
-  const held = ports.records.get(guest);
-  const { formerUuids = [], formerNames = [], off } = held?.extension ?? {};
+  const [held, record] = [ports.records.get(guest), meantRecord(ports, guest)];
+  const { formerUuids = [], formerNames = [] } = held?.extension ?? {};
   const stated = ports.promisedUuid(guest);
-  const uuid = stated ?? (off === "deleted" ? undefined : held?.uuid);
-  if (uuid === undefined) return { superseded: [] };
+  const uuid = stated ?? record?.uuid;
   const isHome = held?.host === versionHost(ports.self);
+  // A typing error in a stated UUID must not undefine a guest. A tag or a disk is evidence that another one is meant.
+  const isTagged = ports.promisedId(guest) !== undefined;
+  const isOthers = (domain: DefinedDomain) =>
+    guestsNamed(ports, guest).some(
+      ({ uuid, name, state }) =>
+        uuid === domain.uuid && (isTagged || name !== guest || (stated === undefined && state !== "deleted")),
+    );
+  if (uuid === undefined) return { superseded: ports.inactiveDomains(guest, "").filter(isOthers) };
   // Unless policy states a UUID, the guest is whatever an operator has defined under its name at its home.
   const conflicting = ports
     .inactiveDomains(guest, uuid)
-    .filter((domain) => domain.name !== guest || (domain.uuid !== uuid && (stated !== undefined || !isHome)));
-  const superseded = conflicting.filter((domain) =>
-    domain.name === guest
-      ? formerUuids.includes(domain.uuid) || (held?.uuid === domain.uuid && !isHome)
-      : held?.uuid === uuid &&
-        formerNames.includes(domain.name) &&
-        (ports.wantedState(domain.name) !== "running" || (ports.promisedUuid(domain.name) ?? uuid) !== uuid),
-  );
+    .filter(
+      (domain) =>
+        domain.name !== guest ||
+        (domain.uuid !== uuid && (stated !== undefined || !isHome || record?.applied === false)),
+    );
+  const superseded = conflicting.filter((domain) => {
+    if (domain.name === guest)
+      return formerUuids.includes(domain.uuid) || (held?.uuid === domain.uuid && !isHome) || isOthers(domain);
+    if (record === undefined || !formerNames.includes(domain.name)) return false;
+    const meaning = ports.wantedState(domain.name) === "running" ? meaningOf(ports, domain.name) : undefined;
+    return meaning?.is !== "known" || meaning.guest.id !== idOf(record);
+  });
   const foreign = conflicting.find((domain) => domain.name === guest && !superseded.includes(domain));
   if (foreign === undefined) return { superseded };
   const remedy = `correct the UUID in the policy, or run \`virsh undefine ${operands(guest)}\` there`;

@@ -1,6 +1,8 @@
 /** The short waits of a start for records that other hosts have. */
 
 import { type GuestId, type HostId, type StateVersion, versionHost } from "@berth/claims";
+import type { KnownPorts } from "../identity/known-guests.ts";
+import { hasRequiredRecord } from "../identity/required-record.ts";
 import type { BasePorts, PolicyPorts } from "../ports.ts";
 import { Refusal } from "../refusal.ts";
 import type { StoredRecord } from "../state-record.ts";
@@ -10,7 +12,7 @@ import { staleRecord } from "./data-check.ts";
 export interface WaitPorts
   extends Pick<BasePorts, "self" | "log" | "nowMs" | "after">,
     Pick<PolicyPorts, "wantedState"> {
-  readonly records: { get(guest: GuestId): StoredRecord | undefined };
+  readonly records: KnownPorts["records"];
   readonly recordExchange: { request(guests: readonly GuestId[]): void };
   reachablePeers(): readonly HostId[];
 }
@@ -29,7 +31,7 @@ export function* awaitRecords(
   const { records, recordExchange } = ports;
   const stale = () =>
     [...required].flatMap(([guest, version]) => {
-      const why = staleRecord(records.get(guest), version);
+      const why = hasRequiredRecord(ports, guest, version) ? undefined : staleRecord(records.get(guest), version);
       return why === undefined ? [] : [[guest, why] as const];
     });
   if (stale().length > 0) recordExchange.request(stale().map(([guest]) => guest));

@@ -10,11 +10,12 @@ import {
   switchBarrierSuffix,
   versionHost,
 } from "@berth/claims";
-import type { WrittenDisk } from "@berth/domain-xml";
+import type { Identified, WrittenDisk } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
 import { type FoundDisk, sourceAt } from "../disks.ts";
-import { displacementObstacle, withRemainingDisplaced } from "../displaced-guests.ts";
-import { inheritedDisk } from "../former-disks.ts";
+import { guestsNamed, guestsOfUuid, type KnownGuest } from "../identity/known-guests.ts";
+import { formerGuests, type Meaning, meaningOf, meantRecord } from "../identity/promise-meaning.ts";
+import { hasRequiredRecord } from "../identity/required-record.ts";
 import { isRewritten } from "../image-sizes.ts";
 import type { BasePorts, DiskPorts } from "../ports.ts";
 import { Refusal } from "../refusal.ts";
@@ -28,6 +29,7 @@ import { type ChainPorts, checkChain, isAboveRecord, isBarrier, type Overlay } f
 import { type CopyObstacle, copyObstacle } from "./copy-check.ts";
 import { dataFault, dataObstacle, type StartFacts } from "./data-check.ts";
 import { type DiskMoves, diskMoves } from "./disk-moves.ts";
+import { identityObstacle } from "./identity-check.ts";
 import { type LeftoverPorts, type Leftovers, leftoversOf } from "./leftovers.ts";
 import { type MetadataPorts, metadataObstacle } from "./metadata-check.ts";
 import { outdatedCopy } from "./outdated-copy.ts";
@@ -43,9 +45,11 @@ export interface StartCheckPorts
     ChainPorts,
     Pick<DiskPorts, "inspectFirmware" | "imageDigest" | "readImage">,
     LeftoverPorts {
-  readonly records: WaitPorts["records"] & ChainPorts["records"] & MetadataPorts["records"];
+  readonly records: WaitPorts["records"] &
+    ChainPorts["records"] &
+    MetadataPorts["records"] &
+    LeftoverPorts["records"] & { readonly guests: readonly GuestId[] };
 
-  readonly renames: { formerNames(guests: readonly GuestId[]): readonly GuestId[] };
   readonly localStates: { obstacles(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, string>> };
 
   /** The definition that policy states for the guest, if any. */
@@ -124,14 +128,44 @@ export class StartCheck {
 
   /** Undefined if the guest never ran, or if the record belongs to an earlier guest of that name. */
   recordOf(guest: GuestId): StoredRecord | undefined {
-    const record = this.#ports.records.get(guest);
-    const uuid = this.#ports.promisedUuid(guest);
-    return (uuid === undefined || uuid === record?.uuid) && !this.isDeleted(guest) ? record : undefined;
+    return meantRecord(this.#ports, guest);
   }
 
-  /** Whether the last guest of this name was deleted with its disks, so that the next one is new. */
-  isDeleted(guest: GuestId): boolean {
-    return this.#ports.records.get(guest)?.extension?.off === "deleted";
+  /** The record of the promised guest, even if that is still under another name or displaced. */
+  recordToClaim(guest: GuestId): StoredRecord | undefined {
+    const own = this.recordOf(guest);
+    const meaning = own === undefined ? this.meaningOf(guest) : undefined;
+    return meaning?.is === "known" ? meaning.guest.record : own;
+  }
+
+  meaningOf(guest: GuestId): Meaning {
+    return meaningOf(this.#ports, guest);
+  }
+
+  guestsNamed(name: GuestId): readonly KnownGuest[] {
+    return guestsNamed(this.#ports, name);
+  }
+
+  guestsOfUuid(uuid: string): readonly KnownGuest[] {
+    return guestsOfUuid(this.#ports, uuid);
+  }
+
+  formerGuests(): readonly KnownGuest[] {
+    return formerGuests(this.#ports, this.#ports.records.guests);
+  }
+
+  /** Returns the promise from which a new guest's first definition is built. */
+  identified<Promise extends Identified>(promise: Promise): Promise {
+    const isOpen = this.#ports.promisedUuid(promise.name) === undefined && this.isSuccessor(promise.name);
+    const meaning = isOpen ? this.meaningOf(promise.name) : undefined;
+    return meaning?.is === "new" && meaning.uuid !== undefined ? { ...promise, id: meaning.uuid } : promise;
+  }
+
+  /** Whether the promise is for a new guest, although another has had its name. */
+  isSuccessor(guest: GuestId): boolean {
+    const { records } = this.#ports;
+    const isUsed = records.get(guest) !== undefined || records.formerlyNamed(guest).length > 0;
+    return isUsed && this.recordOf(guest) === undefined && this.meaningOf(guest).is === "new";
   }
 
   /** The host that has recorded the guest while it was kept off. Undefined once the guest has run again. */
@@ -185,9 +219,9 @@ export class StartCheck {
   /** Warns if a new policy describes an earlier guest of a running one's name, since no start reveals that. */
   checkRunning(guest: GuestId): void {
     const ports = this.#ports;
-    const why = displacementObstacle(ports, ports.records.get(guest));
-    if (why === undefined || ports.wantedState(guest) !== "running") return;
-    const text = `the running ${guest} is not the guest that policy describes, which stays off: ${why}`;
+    const isUnmeant = ports.records.get(guest) !== undefined && this.recordOf(guest) === undefined;
+    if (!isUnmeant || ports.wantedState(guest) !== "running" || this.meaningOf(guest).is === "new") return;
+    const text = `the running ${guest} is not the guest that policy describes, which starts only once that one is off`;
     ports.log({ level: "warning", code: "DEFINITION", guest, text });
   }
 
@@ -231,7 +265,9 @@ export class StartCheck {
   /** The newest required version that a start here would satisfy. Undefined if it would satisfy any. */
   heldVersion(guest: GuestId): StateVersion | undefined {
     if (this.waiver(guest) !== undefined) return undefined;
-    const { epoch = 0, serial = 0, host = "" } = this.#ports.records.get(guest) ?? {};
+    const [held, required] = [this.#ports.records.get(guest), this.#ports.guest(guest)?.requiredRecord];
+    const isMet = !isRecordCurrent(held, required) && hasRequiredRecord(this.#ports, guest, required);
+    const { epoch = 0, serial = 0, host = "" } = (isMet ? required : held) ?? {};
     return { epoch, serial, host };
   }
 
@@ -264,7 +300,7 @@ export class StartCheck {
     const unrecorded = guests.filter((each) => this.waiver(each) === undefined && this.recordOf(each) === undefined);
     for (const [guest, why] of yield* this.#stateElsewhere(unrecorded)) obstacles.set(guest, { why, isUnknown: false });
     for (const guest of guests) {
-      const why = yield* this.#inheritanceObstacle(guest);
+      const why = this.#identityObstacle(guest, true);
       if (why !== undefined) obstacles.set(guest, { why, isUnknown: false });
     }
     // Skip the metadata check on the owner: it may be activating the disks now, and its start has made that check.
@@ -300,17 +336,13 @@ export class StartCheck {
   }
 
   /** Applies even if the guest's data is disposable, because the disk is another guest's. */
-  *#inheritanceObstacle(guest: GuestId): Task<string | undefined> {
-    if (this.acceptanceOf(guest) !== undefined) return undefined;
-    const [ports, record] = [this.#ports, this.recordOf(guest)];
+  #identityObstacle(guest: GuestId, isForecast: boolean): string | undefined {
+    if (this.acceptanceOf(guest) !== undefined || this.recordOf(guest) !== undefined) return undefined;
+    const meaning = this.meaningOf(guest);
     // Without a record, only the guest's own data is at stake.
-    if (record === undefined && (ports.isDisposable(guest) || this.#awaitedRename(guest))) return undefined;
-    const [disk, held] = [inheritedDisk(ports, record), ports.records.get(guest)];
-    return (
-      displacementObstacle(ports, held && (yield* withRemainingDisplaced(ports, held))) ??
-      (disk &&
-        `it would start on ${disk}, the disk of an earlier guest of this name; give it another name, or start it on that disk with \`berth accept-data ${guestWord(guest)}\``)
-    );
+    return meaning.is === "known" && this.#ports.isDisposable(guest)
+      ? undefined
+      : identityObstacle(guest, meaning, isForecast);
   }
 
   #checkMetadata(guest: GuestId, xml: string | undefined, acquire: Acquire): void {
@@ -348,8 +380,8 @@ export class StartCheck {
     appliesPolicy = false,
   ): Task<StartVerdict> {
     const stale = (yield* this.awaitRecords(new Map([[guest, required]]))).get(guest);
-    const inherited = yield* this.#inheritanceObstacle(guest);
-    if (inherited !== undefined) throw new Refusal(inherited);
+    const unidentified = this.#identityObstacle(guest, false);
+    if (unidentified !== undefined) throw new Refusal(stale ?? unidentified);
     const record = this.recordOf(guest);
     this.#checkMetadata(guest, xml, acquire);
     if (record === undefined) return { obstacle: stale ?? (yield* this.#stateElsewhere([guest])).get(guest) };
@@ -470,26 +502,10 @@ export class StartCheck {
     this.onStarted(guest);
   }
 
-  /** Returns why a guest without a record of its own is not a new one. */
+  /** Returns why a guest that no record tells of is not a new one. */
   *#stateElsewhere(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, string>> {
-    const renamed = new Map<GuestId, string>();
-    for (const guest of guests) {
-      const why = this.#awaitedRename(guest);
-      if (why !== undefined) renamed.set(guest, why);
-    }
-    const others = guests.filter((guest) => !renamed.has(guest));
-    return others.length === 0 ? renamed : new Map([...renamed, ...(yield* this.#ports.localStates.obstacles(others))]);
-  }
-
-  #awaitedRename(guest: GuestId): string | undefined {
-    const { records, renames } = this.#ports;
-    // The register of a name that another guest has had does not require the record of the former name.
-    const [former] =
-      records.get(guest) === undefined || this.#ports.promisedUuid(guest) === records.get(guest)?.uuid
-        ? []
-        : renames.formerNames([guest]);
-    if (former === undefined) return undefined;
-    return `it was renamed from ${former}, and that guest's record has not reached this host from ${records.get(former)?.host}`;
+    const unknown = guests.filter((guest) => this.meaningOf(guest).is === "new");
+    return unknown.length === 0 ? new Map() : yield* this.#ports.localStates.obstacles(unknown);
   }
 
   #movesOf({ guest, policy }: StateRecord, xml: string): DiskMoves | undefined {

@@ -1,8 +1,9 @@
 /** Takes a guest from a won claim to a running process: checks its data, restores its recorded state and starts it. */
 
-import type { GuestId, StateVersion } from "@berth/claims";
+import { type GuestId, type StateVersion, versionHost } from "@berth/claims";
 import { parseXml, withDomainName, withOverlay, writeXml } from "@berth/domain-xml";
 import { operands } from "@berth/model";
+import type { Renames } from "../identity/renames.ts";
 import type { DiskPorts } from "../ports.ts";
 import type { RecordStore } from "../record-store.ts";
 import type { HomeRecorder } from "../recorder/home-recorder.ts";
@@ -17,14 +18,16 @@ import type { DefinedDomain } from "./leftovers.ts";
 import type { Acquire, StartCheck, StartVerdict } from "./start-check.ts";
 
 export interface StartSequencePorts extends Pick<DiskPorts, "installFirmware"> {
+  readonly self: string;
   readonly startCheck: StartCheck & { hasSurvivingDomain?(guest: GuestId): boolean };
   readonly records: Pick<RecordStore, "markApplied" | "earlierFirmware">;
   readonly recorder: {
     recordStart(guest: GuestId): Task;
     recordLastRun(guest: GuestId): Task;
-    readonly home: Pick<HomeRecorder, "record" | "isOffAtHome" | "aboutToDefine">;
+    readonly home: Pick<HomeRecorder, "record" | "isOff" | "isOffAtHome" | "aboutToDefine">;
     readonly history: { restore(record: StoredRecord): Task };
   };
+  readonly renames: Pick<Renames, "takeName" | "outrank">;
   readonly formerFirmware?: FormerFirmware;
   readonly diskAccess: { use(guest: GuestId, purpose: "start", work: (acquire: Acquire) => Task): Task };
   readonly replicas: { guard(guest: GuestId, acquire: Acquire): Acquire };
@@ -87,6 +90,7 @@ export class StartSequence {
   *#redefine(guest: GuestId): Task<string | undefined> {
     const ports = this.#ports;
     const { startCheck, recorder } = ports;
+    yield* this.#completeReturn(guest);
     const isDue = () => startCheck.recordOf(guest) !== undefined && recorder.home.isOffAtHome(guest);
     if (!isDue() || (yield* this.#hasOwnDomain(guest))) return undefined;
     yield* this.#renameLeftovers(guest);
@@ -100,6 +104,18 @@ export class StartSequence {
     yield* this.#define(record);
     yield* recorder.home.record(guest);
     return undefined;
+  }
+
+  /** Puts the definition and firmware state of a displaced guest back on its home, if that guest is to stay off. */
+  *#completeReturn(guest: GuestId): Task {
+    const { startCheck, recorder, self } = this.#ports;
+    const record = startCheck.recordOf(guest);
+    if (!record?.extension?.isReturning || record.host !== versionHost(self) || !recorder.home.isOff(guest)) return;
+    const verdict = yield* startCheck.checkData(guest, undefined, undefined, () => immediately(() => {}));
+    if (verdict.obstacle !== undefined || startCheck.recordOf(guest) !== record) return;
+    for (const domain of startCheck.leftovers(guest).superseded) yield* this.#ports.removeDefinition(domain);
+    yield* this.#restore(record, verdict, undefined);
+    yield* recorder.home.record(guest);
   }
 
   /** An earlier guest may have left a domain under the name that this one has been given. */
@@ -124,11 +140,17 @@ export class StartSequence {
     const ports = this.#ports;
     const { startCheck } = ports;
     if (ports.isManaged(guest)) return;
+    if (
+      startCheck.recordOf(guest) === undefined &&
+      (yield* startCheck.awaitRecords(new Map([[guest, required]]))).size === 0
+    )
+      yield* ports.renames.takeName(guest);
     yield* this.#renameLeftovers(guest);
     if (startCheck.homeOf(guest) !== undefined) {
       yield* ports.recorder.home.record(guest);
       yield* startCheck.awaitHome(guest);
     }
+    yield* ports.renames.outrank(guest, required);
     yield* ports.recorder.recordLastRun(guest);
     const record = startCheck.recordOf(guest);
     // The host that made the record may have a newer definition than it could record before a crash.
@@ -204,7 +226,10 @@ export class StartSequence {
   *#checkChain(guest: GuestId, acquire: Acquire): Task {
     const ports = this.#ports;
     const { startCheck } = ports;
-    const defined = (yield* ports.definitionOf(guest)) ?? "";
+    const found = (yield* ports.definitionOf(guest)) ?? "";
+    // `virsh domrename` leaves the guest its former name's cloud-init seed.
+    const defined = startCheck.recordOf(guest)?.extension?.formerNames ? withDomainName(found, guest) : found;
+    if (defined !== found) yield* ports.define(guest, defined, "it was renamed");
     const xml = startCheck.flattened(guest, defined);
     if (xml !== defined) yield* ports.define(guest, xml, "a migration has copied its disk here as one image");
     yield* acquire(xml);

@@ -5,7 +5,7 @@ import { Readiness } from "@berth/records/readiness/readiness";
 import { ReadinessCheck } from "@berth/records/readiness/readiness-check";
 import { RecordEvents } from "@berth/records/record-events";
 import { RecordExchange } from "@berth/records/record-exchange";
-import { RecordStore } from "@berth/records/record-store";
+import { RecordStore, type StorePorts } from "@berth/records/record-store";
 import { Recorder } from "@berth/records/recorder/recorder";
 import { DiskKeeper } from "@berth/records/replicas/disk-keeper";
 import { Rejoiner } from "@berth/records/replicas/rejoiner";
@@ -107,7 +107,7 @@ export function createRecordMachines(
   const { renames } = exchange;
   const recorder = new Recorder({
     ...host,
-    isRenamed: (guest) => renames.successorOf(records.get(guest)) !== undefined,
+    isRenamed: (guest) => renames.hasMoved(guest),
     publish: (record) => exchange.publish(record),
   });
   // No simulated guest with data has run before Berth and is off.
@@ -116,7 +116,6 @@ export function createRecordMachines(
     cachedMetadata: () => undefined,
     ...host,
     localStates,
-    renames,
     recordExchange: exchange,
     onAccepted: recordChanged,
   });
@@ -134,7 +133,7 @@ export function createRecordMachines(
     replicaKeeper: replicas,
     isHypervisorReachable: () => known.isHypervisorUp,
   });
-  const sequence = new StartSequence({ ...host, startCheck, recorder, replicas, diskAccess: diskKeeper });
+  const sequence = new StartSequence({ ...host, renames, startCheck, recorder, replicas, diskAccess: diskKeeper });
   const activeGuests = () => new Set(known.active);
   const readiness = new Readiness({
     ...host,
@@ -161,6 +160,8 @@ function policyPorts(known: Readonly<HostKnowledge>) {
     promisedGuests: () => promises().map(({ guest }) => guest),
     candidates: () => promises().flatMap(({ guest, eligible, wanted }) => (eligible && wanted !== "down" ? guest : [])),
     promisedDisks: () => undefined,
+    promisedId: () => undefined,
+    definedUuid: () => undefined,
     promisedUuid: (guest: string) => promiseOf(guest)?.uuid,
     wantedState(guest: string) {
       const wanted = promiseOf(guest)?.wanted ?? "removed";
@@ -187,9 +188,7 @@ function policyPorts(known: Readonly<HostKnowledge>) {
 class ObservedStore extends RecordStore {
   readonly #onOffer: (record: StoredRecord) => void;
 
-  constructor(
-    ...[ports, stored, onOffer]: [...ConstructorParameters<typeof RecordStore>, (record: StoredRecord) => void]
-  ) {
+  constructor(ports: StorePorts, stored: readonly StoredRecord[], onOffer: (record: StoredRecord) => void) {
     super(ports, stored);
     this.#onOffer = onOffer;
   }

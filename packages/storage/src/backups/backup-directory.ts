@@ -9,7 +9,6 @@ import {
   type Catalog,
   type Folder,
   folderName,
-  GuestBackups,
   type Manifest,
 } from "@berth/records/backups/catalog";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -31,7 +30,6 @@ const manifestSchema = z.object({
   host: z.string(),
   parent: backupName.optional(),
   record: z.object({ epoch: count, serial: count }).optional(),
-  afterEpoch: count.optional(),
   disks: z
     .array(
       z.object({
@@ -60,7 +58,10 @@ const markerSchema = z.object({ stamp: z.string(), earlier: z.array(z.string()).
 export type FolderProof = { readonly setUp: string } | { readonly besides: string };
 
 const marker = "berth-backups.json";
-const deletionMark = "deleted.json";
+/** Has the guests of a UUID's backups whose manifests state none. Null stands for a guest in doubt. */
+const ownersFile = "owners.json";
+const ownersSchema = z.object({ version: z.literal(1), owners: z.record(z.string(), z.string().nullable()) });
+type Owners = z.infer<typeof ownersSchema>;
 const [absentCode, unprovenCode] = [90, 91];
 /** A host that was away for this many set-ups makes no backup until it has the newest setting. */
 const earlierMax = 32;
@@ -135,11 +136,11 @@ export class BackupDirectory {
   async catalog(uuid?: string): Promise<Catalog> {
     // An operator may have moved a guest's folder to a larger disk, and left a link.
     const script = `find -L . -ignore_readdir_race -mindepth 1 -maxdepth 3 ! -path "./$1" ! -path "./$1/*" -prune -o \\
-      \\( -type d -o -name manifest.json -o -name check.json -o -name ${deletionMark} \\) -printf '%P %T@ %s\\n'`;
+      \\( -type d -o -name manifest.json -o -name check.json -o -name ${ownersFile} \\) -printf '%P %T@ %s\\n'`;
     const lines = (await this.#readAll(script, [uuid ?? "*-*-*-*-*"])).split("\n");
     const stamps = new Map(lines.map((line) => [line.split(" ")[0] ?? "", line]));
     await this.#load(
-      [...stamps].filter(([path]) => path.endsWith(".json") && !path.endsWith(deletionMark)),
+      [...stamps].filter(([path]) => path.endsWith(".json")),
       uuid === undefined,
     );
     const [backups, unreadable, unfinished]: [
@@ -155,13 +156,10 @@ export class BackupDirectory {
       const check = this.#parsed.get(stamps.get(`${path}/check.json`) ?? "") as BackupCheck | undefined;
       if (stamp === undefined) unfinished.push({ ...folder, modifiedMs: 1_000 * Number(line.split(" ")[1]) });
       else if (manifest?.uuid !== own) unreadable.push({ ...folder, createdMs: timeIn(name) });
-      else
-        backups.push({
-          ...manifest,
-          name,
-          check,
-          ...(stamps.has(`${path}/${deletionMark}`) && { precedesDeletion: true }),
-        });
+      else {
+        const { owners } = (this.#parsed.get(stamps.get(`${own}/${ownersFile}`) ?? "") ?? {}) as Partial<Owners>;
+        backups.push({ ...manifest, name, check, owner: manifest.guestId ?? owners?.[name] });
+      }
     }
     return { backups, unreadable, unfinished };
   }
@@ -174,7 +172,11 @@ export class BackupDirectory {
     const texts = Map.groupBy(output.split("\n"), (line) => line.slice(0, line.indexOf(":")));
     for (const [path, stamp] of unknown) {
       const text = texts.get(path)?.map((line) => line.slice(path.length + 1));
-      const schema = path.endsWith("check.json") ? checkSchema : manifestSchema;
+      const schema = path.endsWith("check.json")
+        ? checkSchema
+        : path.endsWith(ownersFile)
+          ? ownersSchema
+          : manifestSchema;
       const { data } = schema.safeParse(parsed(text?.join("\n") ?? ""));
       if (data !== undefined) this.#parsed.set(stamp, data);
     }
@@ -207,12 +209,10 @@ export class BackupDirectory {
     return this.write(`${uuid}/${name}/check.json`, `${JSON.stringify(check)}\n`);
   }
 
-  /** Marks the newest backup of a guest that policy deletes. Several hosts may do that at once. */
-  async markDeletion(uuid: string): Promise<void> {
-    const [last] = new GuestBackups((await this.catalog(uuid)).backups).all;
-    if (last === undefined || last.precedesDeletion) return;
-    const script = 'cd "$1"; echo "$3" >"$2"; sync "$2" .';
-    await this.#run(script, [`${uuid}/${last.name}`, deletionMark, JSON.stringify({ version: 1 })]);
+  /** Stores the owners of those backups of one UUID whose manifests state none. */
+  writeOwners(uuid: string, backups: readonly Backup[]): Promise<void> {
+    const owners = Object.fromEntries(backups.flatMap(({ name, guestId, owner }) => (guestId ? [] : [[name, owner]])));
+    return this.write(`${uuid}/${ownersFile}`, `${JSON.stringify({ version: 1, owners }, null, 2)}\n`);
   }
 
   /**

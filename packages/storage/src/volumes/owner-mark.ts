@@ -11,6 +11,8 @@ export const markSchema = z.object({
   /** The guest for which the volume was created. A guest that is not defined yet has no UUID. */
   guest: z.string().optional(),
   uuid: z.string().optional(),
+  /** Its id, or the tag from which it gets one. Release 0.5.0 has stored none. */
+  id: z.string().optional(),
   /** The hosts that have a replica. */
   hosts: z.array(z.string()).readonly().optional(),
 });

@@ -1,4 +1,4 @@
-import { type Backup, GuestBackups, type GuestIdentity } from "@berth/records/backups/catalog";
+import { type Backup, GuestBackups } from "@berth/records/backups/catalog";
 import { backupsNamed } from "@berth/records/backups/restore-rules";
 import * as z from "zod";
 import type { BackupItem } from "../../status/items/backup-items.ts";
@@ -15,35 +15,23 @@ export type BackupQuery = z.infer<typeof backupQuerySchema>;
 
 /** Oldest first. */
 export async function listBackups(
-  store: Pick<BackupStore, "directory" | "guest" | "nameOf">,
+  store: Pick<BackupStore, "directory" | "catalog" | "choice" | "coverage">,
   { guest, from, fleet }: BackupQuery,
 ): Promise<readonly BackupItem[]> {
   const directory = store.directory(from, fleet);
-  const catalog = await directory.catalog();
+  const catalog = await store.catalog(directory);
   const byUuid = GuestBackups.byUuid(catalog);
-  const identities = new Map<string, GuestIdentity | undefined>();
-  const identityOf = (name: string | undefined) => {
-    if (name === undefined || fleet) return undefined;
-    if (!identities.has(name)) identities.set(name, store.guest(name)?.identity);
-    return identities.get(name);
-  };
-  const holders = new Map<string, string | undefined>();
-  const holderOf = (uuid: string) => {
-    if (!holders.has(uuid)) holders.set(uuid, store.nameOf(uuid));
-    return holders.get(uuid);
-  };
-  const lastOfEach = ([uuid, backups]: [string, GuestBackups]) =>
-    backups.byOwner(identityOf(holderOf(uuid))).flatMap(([last]) => last ?? []);
+  const holders = new Map(fleet ? [] : store.coverage().map(({ guest: name, id }) => [id, name]));
   const chosen =
     guest === undefined
-      ? [...byUuid].flatMap(lastOfEach).sort((a, b) => a.guest.localeCompare(b.guest) || a.serial - b.serial)
-      : backupsNamed(catalog, { guest, identity: identityOf(guest) }).toReversed();
+      ? [...byUuid.values()]
+          .flatMap((backups) => backups.byOwner().flatMap(([last]) => last ?? []))
+          .sort((a, b) => a.guest.localeCompare(b.guest) || a.serial - b.serial)
+      : backupsNamed(catalog, fleet ? { guest } : store.choice(guest)).toReversed();
   return chosen.map((backup: Backup): BackupItem => {
     const backups = byUuid.get(backup.uuid) as GuestBackups;
-    const [problem = null, named] = [backups.problemOf(backup), guest ?? backup.guest];
-    const holder = identityOf(named)?.uuid === backup.uuid ? named : holderOf(backup.uuid);
-    const identity = identityOf(holder);
-    const isPresent = identity !== undefined && backups.isOf(identity, backup);
+    const [problem = null, holder] = [backups.problemOf(backup), backup.owner ? holders.get(backup.owner) : undefined];
+    const isPresent = holder !== undefined;
     return {
       guest: backup.guest,
       name: backup.name,
@@ -52,6 +40,8 @@ export async function listBackups(
       bytes: Object.values(backup.files).reduce((sum, { bytes }) => sum + bytes, 0),
       state: problem !== null ? "damaged" : backups.isVerified(backup) ? "verified" : "unverified",
       problem,
+      guest_id: backup.owner ?? null,
+      in_doubt: !backup.owner,
       of_present_guest: isPresent,
       ...(isPresent && holder !== backup.guest && { renamed_to: holder }),
       left_out: backup.leftOut,

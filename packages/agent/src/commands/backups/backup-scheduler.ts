@@ -149,7 +149,7 @@ export class BackupScheduler implements Service {
     if (this.#isReading) return;
     this.#isReading = true;
     const directory = this.#deps.backups.directory();
-    const found = await Promise.all([directory.catalog(), !plan.mayBeExposed && directory.isExposed()]).then(
+    const found = await Promise.all([this.#deps.backups.catalog(), !plan.mayBeExposed && directory.isExposed()]).then(
       ([catalog, isExposed]) => ({ catalog, isExposed, byUuid: GuestBackups.byUuid(catalog) }),
       // What was read before remains the last that is known.
       (error: unknown) => ({ byUuid: this.#reading?.byUuid ?? new Map(), problem: shortened(reasonOf(error)) }),
@@ -247,9 +247,9 @@ export class BackupScheduler implements Service {
     const [directory, read] = [backups.directory(), new Set<string>()];
     this.#isPruning = true;
     try {
-      const guests = [...promisedGuests(this.#deps).values()].flatMap((each) => knownGuest(this.#deps, each) ?? []);
+      await this.#storeOwners(catalog);
       // The folders that follow one which stays may be its bases.
-      for (const folder of expiredFolders(catalog, plan, Date.now(), guests))
+      for (const folder of expiredFolders(catalog, plan, Date.now()))
         if (read.has(folder.uuid) || isInUse(folder.uuid) || !(await directory.remove(folder))) read.add(folder.uuid);
     } catch (error) {
       eventLog.write({
@@ -259,6 +259,24 @@ export class BackupScheduler implements Service {
       });
     }
     this.#isPruning = false;
+  }
+
+  /** A guest that has no record may get one with its next backup or start, or from a peer, and keeps its claim until then. */
+  async #storeOwners(catalog: Catalog): Promise<void> {
+    const { backups } = this.#deps;
+    const open = new Set(catalog.backups.flatMap(({ uuid, isOwnerInferred }) => (isOwnerInferred ? uuid : [])));
+    if (open.size === 0) return;
+    const promised = [...promisedGuests(this.#deps).values()].map((each) => ({
+      ...knownGuest(this.#deps, each),
+      each,
+    }));
+    const unrecorded = promised.filter(({ isRecorded }) => !isRecorded);
+    for (const [uuid, own] of Map.groupBy(catalog.backups, (backup) => backup.uuid)) {
+      const isAwaited = unrecorded.some(
+        (guest) => guest.uuid === uuid || own.some((at) => at.guest === guest.each.name),
+      );
+      if (open.has(uuid) && !isAwaited) await backups.directory().writeOwners(uuid, own);
+    }
   }
 
   #publish(report: Omit<Report<"backups">, "version">): void {

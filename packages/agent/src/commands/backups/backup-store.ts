@@ -1,9 +1,16 @@
 /** This host's access to the backup directory and to the recovery key. */
 
 import type { GuestId, HostId } from "@berth/claims";
+import { withDomainName } from "@berth/domain-xml";
 import { firstKey } from "@berth/host-policy/creation-tag";
 import { isSharedPath } from "@berth/host-policy/shared-path";
 import type { GuestPromise } from "@berth/model";
+import { withOwners } from "@berth/records/backups/backup-owners";
+import type { Catalog } from "@berth/records/backups/catalog";
+import type { BackupChoice } from "@berth/records/backups/restore-rules";
+import type { KnownGuest } from "@berth/records/identity/known-guests";
+import { withOwnVariables } from "@berth/records/identity/own-variables";
+import { idOf } from "@berth/records/state-record";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BackupPlan } from "@berth/runtime/config/backup-plan";
 import type { FleetSetting } from "@berth/runtime/config/fleet-settings";
@@ -11,7 +18,13 @@ import { BackupDirectory, type FolderProof } from "@berth/storage/backups";
 import type { Membership } from "../../core/host-context.ts";
 import type { CoverageItem } from "../../status/items/backup-items.ts";
 import { FetchedFirmware } from "./fetched-firmware.ts";
-import { type IdentityDependencies, knownGuest, promisedGuests, whyExcluded } from "./guest-identity.ts";
+import {
+  type IdentityDependencies,
+  knownGuest,
+  possibleOwners,
+  promisedGuests,
+  whyExcluded,
+} from "./guest-identity.ts";
 import {
   fleetFolder,
   messageKey,
@@ -110,6 +123,47 @@ export class BackupStore {
     return this.#deps.startCheck.recordOf(name);
   }
 
+  /** Undefined until the guest has a record. */
+  idOf(name: GuestId): string | undefined {
+    const record = this.recordOf(name);
+    return record && idOf(record);
+  }
+
+  /** Whether a guest that has had this name still has disks, under whichever name. */
+  hasEarlierGuest(name: GuestId): boolean {
+    return this.#deps.startCheck.guestsNamed(name).some(({ state }) => state !== "deleted");
+  }
+
+  /** @param name `NAME/ID`, where any part of the id will do that only one guest of the name has */
+  formerGuest(name: string) {
+    const [guest, part] = name.split("/");
+    if (part === undefined) return undefined;
+    const found = this.#deps.startCheck.formerGuests().filter((each) => each.name === guest && each.id.includes(part));
+    return found.length === 1 ? found[0] : found.find(({ id }) => id === part);
+  }
+
+  /** Returns the definition with which a former guest would return under a name. */
+  returningXml({ state, record }: KnownGuest, name: GuestId): string | undefined {
+    const own = record && state === "displaced" ? withOwnVariables(this.#deps.records, record, name) : record;
+    return own && withDomainName(own.xml, name);
+  }
+
+  /** Reads a directory, and says whose each backup is. @param uuid limits the result to one UUID */
+  async catalog(directory = this.directory(), uuid?: string): Promise<Catalog> {
+    return withOwners(await directory.catalog(uuid), (each) => possibleOwners(this.#deps, each));
+  }
+
+  /** Says what is known of a name when its backups are chosen. */
+  choice(guest: GuestId): BackupChoice {
+    const promised = [...promisedGuests(this.#deps).values()];
+    return {
+      guest,
+      identity: this.guest(guest)?.identity,
+      earlierIds: this.#deps.startCheck.guestsNamed(guest).map(({ id }) => id),
+      presentIds: new Set(promised.map((each) => knownGuest(this.#deps, each)?.id)),
+    };
+  }
+
   /** Whether nothing is recorded under the name, not even an earlier guest. */
   isUnrecorded(name: GuestId): boolean {
     return this.#deps.records.get(name) === undefined;
@@ -122,6 +176,7 @@ export class BackupStore {
       .sort((a, b) => priorityOf(b) - priorityOf(a))
       .map((promise) => ({
         guest: promise.name,
+        id: knownGuest(this.#deps, promise)?.id ?? promise.id ?? null,
         excluded: whyExcluded(promise, knownGuest(this.#deps, promise)) ?? null,
       }));
   }

@@ -37,6 +37,7 @@ import { promiseOf } from "../../core/tasks.ts";
 import { nextDefinition } from "../../guests/definitions/next-definition.ts";
 import { lastEpoch } from "../delete/delete-disks.ts";
 import { withExport, withStoppedDisk } from "../shared/disk-export.ts";
+import { requireId } from "../shared/first-record.ts";
 import { withinReserve } from "../shared/free-space.ts";
 import {
   type DiskGuest,
@@ -112,10 +113,12 @@ async function watch({ deps, guest }: Subject, promise: GuestPromise, ended: Abo
 
 async function run(subject: Subject, control: TaskControl): Promise<readonly string[]> {
   const { deps, guest, jobId } = subject;
+  if (!deps.ownership.owns(guest)) await requireId(deps, guest, control.signal);
   const { promise, identity } = requireSupported(deps, guest);
+  if (!identity.isRecorded) throw new StepDelayed(`${guest} is not recorded yet`);
   const [directory, createdMs] = [deps.backups.directory(), Date.now()];
   const folder = { uuid: identity.uuid, name: `${timeName(createdMs)}-${jobId.slice(0, 8)}` };
-  const backups = new GuestBackups((await directory.catalog(identity.uuid)).backups);
+  const backups = new GuestBackups((await deps.backups.catalog(directory, identity.uuid)).backups);
   const record = deps.startCheck.recordOf(guest);
   await directory.create(folder, control.signal);
   try {
@@ -150,7 +153,6 @@ async function run(subject: Subject, control: TaskControl): Promise<readonly str
       host: deps.home.self,
       parent: copied.parent?.name,
       record: record && { epoch: record.epoch, serial: record.serial },
-      afterEpoch: identity.deletedEpoch ?? 0,
       disks,
       files,
       leftOut: copied.leftOut,

@@ -1,6 +1,7 @@
 /** Gathers the facts from which `berth restore --all` decides whether a guest's disks are lost. */
+
 import { type GuestId, versionHost } from "@berth/claims";
-import { disksByTarget, isVolumeFor, readDisk, volumeNameIn, writtenDisks, type XmlElement } from "@berth/domain-xml";
+import { disksByTarget, readDisk, volumeNameIn, writtenDisks, type XmlElement } from "@berth/domain-xml";
 import type { Backup } from "@berth/records/backups/catalog";
 import { type DiskSurvival, type Loss, lossOf } from "@berth/records/backups/restore-rules";
 import { isFound } from "@berth/records/disks";
@@ -8,6 +9,7 @@ import { knownPlaces } from "@berth/records/former-disks";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { definedXml } from "../../guests/definitions/next-definition.ts";
 import type { Volume } from "../../pools/pool-service.ts";
+import { isCreatedFor } from "../shared/own-volumes.ts";
 import { guestHosts, inspect, reachableHosts, type TaskDependencies } from "../shared/task-context.ts";
 import { isUnmounted } from "../shared/unmounted-disks.ts";
 import { placeOf, volumeOf } from "../volumes/volume-guest.ts";
@@ -24,7 +26,11 @@ export async function findLoss(
   if (typeof volumes === "string") return { waitsFor: `the pools cannot be searched for its disks: ${volumes}` };
   const disks = await findSurvivors(deps, { guest, backup, definition, volumes });
   const known = [...(record ? knownPlaces(record) : []), ...disks.map(({ place }) => place), ...created];
-  const other = volumes.find((each) => isVolumeFor(guest, each.name) && !known.includes(placeOf(deps, each)));
+  const unknown = volumes.filter((each) => !known.includes(placeOf(deps, each)));
+  const isOwn = await Promise.all(
+    unknown.map(({ pool, name }) => isCreatedFor(deps, guest, pool, name).catch(() => true)),
+  );
+  const other = unknown.find((_, index) => isOwn[index]);
   const { awaited, isUndecided } = deps.rebuild.keeper;
   const definedOn = deps.rebuild.keeper.earlierGuest(guest)?.definedOn?.[0];
   const hasDomain = record === undefined && (await definedXml(deps, guest)) !== undefined;

@@ -1,21 +1,31 @@
 /** What a host knows of a guest without asking its hypervisor: which backups are its own, and whether it gets any. */
+
 import type { GuestId } from "@berth/claims";
 import { disksByTarget, hasEncryptedImage, leftDisks, parseXml, withGuestIdentity, writeXml } from "@berth/domain-xml";
+import { promisedDefinition } from "@berth/host-policy/promised-definition";
 import type { GuestPromise } from "@berth/model";
 import { parseMetaTag } from "@berth/policy";
+import type { PossibleOwner } from "@berth/records/backups/backup-owners";
 import type { GuestIdentity } from "@berth/records/backups/catalog";
-import { leftPlaces } from "@berth/records/former-disks";
+import type { RecordStore } from "@berth/records/record-store";
 import type { StartCheck } from "@berth/records/start/start-check";
 import { idOf, type StateRecord } from "@berth/records/state-record";
 import { disksOf, uuidIn } from "@berth/records/written-disks";
 import type { HostContext } from "../../core/host-context.ts";
 
+export type IdentityCheck = Pick<
+  StartCheck,
+  "recordOf" | "meaningOf" | "isSuccessor" | "identified" | "guestsNamed" | "guestsOfUuid" | "formerGuests"
+>;
+
 export interface IdentityDependencies extends Pick<HostContext, "config" | "policy"> {
-  readonly startCheck: Pick<StartCheck, "recordOf">;
-  readonly records: { get(guest: GuestId): StateRecord | undefined };
+  readonly startCheck: IdentityCheck;
+  readonly records: Pick<RecordStore, "get" | "withFirmwareAt">;
 }
 
-export interface KnownGuest extends GuestIdentity {
+/** Until a guest has a record, its `id` is its tag or a placeholder. */
+export interface KnownGuest extends GuestIdentity, PossibleOwner {
+  readonly isRecorded: boolean;
   /** The recorded definition, or the stated one of a guest that has never run. */
   readonly xml: string;
   readonly isEncrypted: boolean;
@@ -37,10 +47,17 @@ export function promisedGuests({ policy }: Pick<HostContext, "policy">): Readonl
 export function knownGuest(deps: IdentityDependencies, promise: GuestPromise): KnownGuest | undefined {
   const record = deps.startCheck.recordOf(promise.name);
   if (!known.has(record ?? promise)) known.set(record ?? promise, record ? ofRecord(record) : ofPromise(deps, promise));
-  const guest = known.get(record ?? promise);
-  // Until its first run, the name still has the record of the guest that was deleted.
-  const deletedEpoch = record ? undefined : deps.records.get(promise.name)?.extension?.deletedEpoch;
-  return guest && deletedEpoch !== undefined ? { ...guest, deletedEpoch } : guest;
+  return known.get(record ?? promise);
+}
+
+/** Returns the guests with this UUID whose disks remain. */
+export function possibleOwners(deps: IdentityDependencies, uuid: string): readonly KnownGuest[] {
+  const recorded = deps.startCheck.guestsOfUuid(uuid);
+  const promised = recorded.length > 0 ? [] : [...promisedGuests(deps).values()].map((each) => knownGuest(deps, each));
+  return [
+    ...recorded.flatMap(({ state, record }) => (state === "deleted" || record === undefined ? [] : ofRecord(record))),
+    ...promised.flatMap((each) => (each?.uuid === uuid ? each : [])),
+  ];
 }
 
 function backupTag({ meta }: GuestPromise): string | undefined {
@@ -73,19 +90,22 @@ function ofRecord(record: StateRecord): KnownGuest {
     uuid,
     xml,
     disks,
-    earlierPlaces: [...record.disks.flatMap(({ backing }) => backing), ...leftPlaces(record)],
+    isRecorded: true,
+    epoch: record.epoch,
     restoredSeries: parse.ok ? leftDisks(parse.root).flatMap(({ series }) => series ?? []) : [],
     deletedEpoch: record.extension?.deletedEpoch,
     isEncrypted: isEncrypted(xml),
   };
 }
 
-function ofPromise({ config }: IdentityDependencies, { name, resources }: GuestPromise): KnownGuest | undefined {
-  const parse = parseXml(resources.spec?.xml ?? "");
+function ofPromise({ config, startCheck }: IdentityDependencies, promise: GuestPromise): KnownGuest | undefined {
+  const parse = parseXml(promise.resources.spec?.xml ?? "");
   if (!parse.ok) return undefined;
-  const xml = writeXml(withGuestIdentity(parse.root, name, config.identitySeed));
+  const xml = writeXml(withGuestIdentity(parse.root, startCheck.identified(promise), config.identitySeed));
   const disks = disksOf(xml).map(({ source, target }) => ({ place: source.place, target, shared: false, ids: [] }));
-  return { uuid: uuidIn(xml), xml, disks, earlierPlaces: [], isEncrypted: isEncrypted(xml) };
+  const [uuid, epoch] = [uuidIn(xml), Number.POSITIVE_INFINITY];
+  const id = promisedDefinition(promise).id ?? `${uuid}.unrecorded`;
+  return { id, uuid, xml, disks, epoch, isRecorded: false, isEncrypted: isEncrypted(xml) };
 }
 
 function isEncrypted(xml: string): boolean {

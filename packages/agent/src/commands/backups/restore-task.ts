@@ -107,7 +107,6 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
   }
   const oldDisks = ifLost || present === undefined ? [] : await describeOldDisks(subject, present, images);
   const created = [...(creation.paths ?? []), ...(creation.places ?? [])];
-  const guestId = record ? idOf(record) : mode === "copy" ? undefined : backup.guestId;
   const isEncrypted = destinations.some(({ element }) => element !== undefined && hasEncryptedImage(element));
   return {
     ...creation,
@@ -120,7 +119,13 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
       ...(keepsFirmware && saved.firmware.length > 0 ? [`${guest} keeps its recorded firmware state.`] : []),
     ],
     ...(restores !== "nothing" && {
-      restored: { xml: writeXml(definition), left, keepsFirmware, dropped: [...lost], guestId },
+      restored: {
+        xml: writeXml(definition),
+        left,
+        keepsFirmware,
+        dropped: [...lost],
+        guestId: guestIdOf(subject, task),
+      },
     }),
     async run(control) {
       if (restores !== "everything") throw refusal(`the disks of ${guest} have reappeared, so nothing was done`);
@@ -131,6 +136,12 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
       if (!keepsFirmware) await deps.backups.spreadFirmware(subject.jobId, task.source, reachableHosts(deps));
     },
   };
+}
+
+/** A guest that is replaced keeps its id, even if the backup is in doubt. */
+function guestIdOf({ deps, guest }: Subject, { mode, guestId }: TaskOf<"restore">): string | undefined {
+  const record = mode === "replace" ? deps.startCheck.recordOf(guest) : undefined;
+  return record ? idOf(record) : guestId;
 }
 
 async function describeOldDisks({ deps }: Subject, present: XmlElement, replaced: ReadonlyMap<string, unknown>) {
@@ -212,7 +223,11 @@ async function planDisks(
   };
   if (first === undefined) return planFiles(subject, task, disks, fillEach);
   const { deps, guest } = subject;
-  const owner = { guest, uuid: task.mode === "copy" ? task.id : uuidIn(writeXml(opened.saved.definition)) };
+  const owner = {
+    guest,
+    uuid: task.mode === "copy" ? task.id : uuidIn(writeXml(opened.saved.definition)),
+    id: guestIdOf(subject, task),
+  };
   const volumes = disks.map(({ target, name, bytes, usedBytes }, index): NewVolume => {
     return { pool: pools[index] ?? first, target, name, bytes, usedBytes, owner };
   });

@@ -1,23 +1,25 @@
 /** Brings a guest back from a backup. New disks are filled first, and only then is the guest stopped and switched. */
 
-import { disksByTarget, parseXml, readDisk, writeInline } from "@berth/domain-xml";
+import { disksByTarget, parseXml, readDisk, uuidOfId, writeInline } from "@berth/domain-xml";
 import { stoppedOf } from "@berth/fleet/membership/stops";
 import { guestWord } from "@berth/model";
 import type { Backup } from "@berth/records/backups/catalog";
 import { chooseBackup } from "@berth/records/backups/restore-rules";
+import { newId } from "@berth/records/identity/guest-id";
 import { Refusal } from "@berth/records/refusal";
 import * as z from "zod";
 import { newGuestFields } from "../../converge/new-guest-schema.ts";
 import type { JobStep } from "../../jobs/engine/job-schema.ts";
 import { refusal } from "../../operations/host-checks.ts";
-import { requireLevel } from "../../operations/member-checks.ts";
+import { requireLevel, writesIds } from "../../operations/member-checks.ts";
 import type { BackupAccess, FleetAccess } from "../fleet-access.ts";
-import { commandRow, onGuest, type PlanContext, type PlannedCommand, planTask } from "../guest-command.ts";
+import { commandRow, idField, onGuest, type PlanContext, type PlannedCommand, planTask } from "../guest-command.ts";
 import { withDiskCaches } from "../shared/disk-cache.ts";
 import { findKeptDisks, guestHosts, RemoteGuest, refuseExisting } from "../shared/remote-guest.ts";
 import type { TaskOf } from "../shared/task-context.ts";
 import { poolHost } from "../volumes/pools.ts";
 import { requireBackups, sourceFields } from "./backup.ts";
+import { planReturn } from "./kept-guest.ts";
 import { promiseDetailsSchema, readSavedGuest, type SavedGuest } from "./saved-guest.ts";
 
 const { name, hostClass, pool } = newGuestFields.shape;
@@ -28,6 +30,11 @@ const command = onGuest("restore", {
     .optional()
     .describe("The last backup up to the end of this minute, second or fraction is used."),
   backup: z.string().max(64).optional().describe("The name of one backup."),
+  id: idField,
+  kept_disks: z
+    .boolean()
+    .optional()
+    .describe("With `id`: promises that guest again on its kept disks, without a backup."),
   as: name.optional().describe("Restores a copy with this name, its own identity, and links that are down."),
   pool,
   host_class: hostClass.optional().describe("For a guest that policy does not promise yet."),
@@ -45,7 +52,7 @@ export const restore = commandRow({
   text: ({ guest, as }) => `restore ${guest}${as === undefined ? "" : ` --as ${as}`}`,
   guests: ({ guest, as }) => [as ?? guest],
   steps: () => ["restore", "stop", "use-restored", "start", "policy"],
-  plan,
+  plan: (request, context) => (request.kept_disks ? planReturn : plan)(request, context),
 });
 
 async function plan(request: Request, { fleet, id }: PlanContext): Promise<PlannedCommand> {
@@ -59,7 +66,10 @@ async function plan(request: Request, { fleet, id }: PlanContext): Promise<Plann
   const saved = await readSavedGuest(directory, backup);
   const host = await hostFor(guest, mode, backup, pool ?? Object.values(saved.pools)[0], fleet);
   const remote = new RemoteGuest(guest, host, fleet);
-  const { plan, step: fill } = await planTask(remote, { kind: "restore", source, mode, id, pool, ifLost });
+  const isUnassigned = !backup.owner || backup.owner.endsWith(".unrecorded");
+  const guestId =
+    mode === "copy" ? newId(id, id.slice(-8)) : isUnassigned ? newId(backup.uuid, id) : (backup.owner as string);
+  const { plan, step: fill } = await planTask(remote, { kind: "restore", source, mode, id, pool, ifLost, guestId });
   if (plan.restored === undefined) return { host, sentences: plan.sentences, steps: [] };
   for (const state of plan.restored.keepsFirmware ? [] : saved.firmware)
     if (state?.kind === "tpm") backups.lend(id, source, state.sealed.to, request.key);
@@ -70,7 +80,7 @@ async function plan(request: Request, { fleet, id }: PlanContext): Promise<Plann
   const rest =
     mode === "replace"
       ? await replacing(request, { fill, use, xml, dropped: plan.restored.dropped }, backups, fleet)
-      : await adding(request, { fill, use, xml }, mode, saved, fleet);
+      : await adding(request, { fill, use, xml, guestId: plan.restored.guestId }, mode, saved, fleet);
   const doubt =
     earlierDamage === undefined
       ? []
@@ -87,16 +97,18 @@ async function choose(request: Request, backups: BackupAccess, fleet: FleetAcces
   const { guest, as, key, at, if_lost: ifLost } = request;
   const isForeign = key !== undefined && !backups.isOwnKey(key);
   const present = isForeign ? undefined : backups.guest(guest);
-  const catalog = await backups.directory(request.from, key).catalog();
-  const choice = { guest, identity: present?.identity, name: request.backup, atMs: at ? endOf(at) : undefined };
+  const catalog = await backups.catalog(backups.directory(request.from, key));
+  const known = isForeign ? { guest } : backups.choice(guest);
+  const choice = { ...known, id: request.id, name: request.backup, atMs: at ? endOf(at) : undefined };
   const { backup, isOwn, earlierDamage } = asRefused(guest, () => chooseBackup(catalog, choice));
   const mode: Mode = as !== undefined ? "copy" : isForeign ? "foreign" : present === undefined ? "add" : "replace";
   const besideIt = "Restore it beside that one with --as NAME.";
   if (ifLost && mode !== "replace") throw refusal(`the policy does not promise ${guest}`, "Restore it by its name.");
   if (mode !== "replace") await refuseExisting(as ?? guest, fleet);
-  // A guest that has lost its record has no disks by which its backups could be told apart.
-  const isUnknown = backups.isUnrecorded(guest);
-  if (mode === "replace" && !isOwn && !(isUnknown && (present?.identity?.uuid ?? backup.uuid) === backup.uuid))
+  // A guest that has lost its record has lost its id too. A backup in doubt gets here only if it was named.
+  const mayBeOwn = backups.isUnrecorded(guest) || backup.owner === null;
+  const uuid = present?.identity?.uuid ?? (present?.promise.id && uuidOfId(present.promise.id));
+  if (mode === "replace" && !isOwn && !(mayBeOwn && (uuid ?? backup.uuid) === backup.uuid))
     throw refusal(`the backup ${backup.name} is of another guest that has had the name ${guest}`, besideIt);
   const holder = mode === "add" || mode === "foreign" ? backups.nameOf(backup.uuid) : undefined;
   if (holder !== undefined) throw refusal(`the guest ${holder} has the UUID of that backup`, besideIt);
@@ -135,6 +147,7 @@ interface Parts {
   readonly use: JobStep;
   readonly xml: string;
   readonly dropped?: string[] | undefined;
+  readonly guestId?: string | undefined;
 }
 
 async function replacing({ guest, if_lost: ifLost }: Request, parts: Parts, backups: BackupAccess, fleet: FleetAccess) {
@@ -168,7 +181,13 @@ async function replacing({ guest, if_lost: ifLost }: Request, parts: Parts, back
 }
 
 /** The guest is promised as down until it has its record, so that it cannot start with blank firmware state. */
-async function adding(request: Request, { fill, use, xml }: Parts, mode: Mode, saved: SavedGuest, fleet: FleetAccess) {
+async function adding(
+  request: Request,
+  { fill, use, xml, guestId }: Parts,
+  mode: Mode,
+  saved: SavedGuest,
+  fleet: FleetAccess,
+) {
   const { as: guest = request.guest } = request;
   const isForeign = request.key !== undefined && fleet.backups?.isOwnKey(request.key) === false;
   const { host_class: hostClass = isForeign ? "any" : saved.promise.hostClass } = request;
@@ -181,6 +200,7 @@ async function adding(request: Request, { fill, use, xml }: Parts, mode: Mode, s
     meta: saved.promise.meta,
     details: promiseDetailsSchema.parse(saved.promise),
     isNew: mode === "copy",
+    id: writesIds(await fleet.rollout()) ? guestId : undefined,
   } as const;
   const isDown = saved.promise.state === "down";
   // A stop outlasts a deletion that keeps the disks.

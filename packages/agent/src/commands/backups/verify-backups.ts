@@ -16,8 +16,8 @@ export async function verifyBackups(
 ): Promise<PlannedTask> {
   const directory = root === undefined ? deps.backups.directory() : new BackupDirectory(root);
   const select = async () => {
-    const catalog = await directory.catalog();
-    const named = of && backupsNamed(catalog, { guest: of, identity: deps.backups.guest(of)?.identity });
+    const catalog = await deps.backups.catalog(directory);
+    const named = of && backupsNamed(catalog, deps.backups.choice(of));
     const isSelected = ({ uuid }: { uuid: string }) => !named || named.some((each) => each.uuid === uuid);
     return { backups: catalog.backups.filter(isSelected), unreadable: catalog.unreadable.filter(isSelected) };
   };

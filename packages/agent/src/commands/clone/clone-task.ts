@@ -127,7 +127,11 @@ async function planVolumes(
   if (first === undefined) return [];
   const volumes = await Promise.all(
     disks.map((disk, index) =>
-      copyOf(subject, disk, pools[index] ?? first, volumeName(name, disk.target, uuid), { guest: name, uuid }),
+      copyOf(subject, disk, pools[index] ?? first, volumeName(name, disk.target, uuid), {
+        guest: name,
+        uuid,
+        id: uuid,
+      }),
     ),
   );
   await requireRoom(subject.deps, volumes);

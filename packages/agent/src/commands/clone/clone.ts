@@ -1,5 +1,6 @@
 import * as z from "zod";
 import { newGuestFields } from "../../converge/new-guest-schema.ts";
+import { writesIds } from "../../operations/member-checks.ts";
 import { commandRow, onGuest, planTask } from "../guest-command.ts";
 import { withDiskCaches } from "../shared/disk-cache.ts";
 import { keptRecordWarnings, RemoteGuest, refuseExisting } from "../shared/remote-guest.ts";
@@ -21,6 +22,7 @@ export const clone = commandRow({
     if (pool !== undefined) await poolHost(pool, fleet, guest.host);
     const { plan, step } = await planTask(guest, { kind: "clone", name, uuid: id, pool });
     const xml = await withDiskCaches(plan.xml ?? "", step.paths ?? [], fleet);
+    const tag = writesIds(await fleet.rollout()) ? id : undefined;
     return {
       host: guest.host,
       sentences: [
@@ -28,7 +30,7 @@ export const clone = commandRow({
         ...plan.sentences,
         isDown ? `${name} stays off until its environment_state is "create".` : `${name} starts once it is copied.`,
       ],
-      steps: [step, { kind: "policy", edit: { kind: "clone", name, xml, isDown, hostClass } }],
+      steps: [step, { kind: "policy", edit: { kind: "clone", name, xml, isDown, hostClass, id: tag } }],
     };
   },
 });

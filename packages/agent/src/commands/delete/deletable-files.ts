@@ -1,6 +1,7 @@
 /** Finds the files that belong to a guest. Templates and installers are never among them. */
+
 import { type GuestId, versionHost } from "@berth/claims";
-import { firmwareLocations, isVolumeFor, parseXml, volumeNameIn, writtenDisks } from "@berth/domain-xml";
+import { firmwareLocations, parseXml, volumeNameIn, writtenDisks } from "@berth/domain-xml";
 import type { GuestPromise } from "@berth/model";
 import { defaultPlannerSettings, volumePath } from "@berth/planner";
 import { detachedDisks } from "@berth/records/detached-disks";
@@ -12,6 +13,7 @@ import { definedXml } from "../../guests/definitions/next-definition.ts";
 import { givenFiles } from "../../jobs/engine/created-files.ts";
 import { readJobs } from "../../jobs/engine/job-files.ts";
 import { promisedDisks } from "../../storage/records/promised-disks.ts";
+import { isCreatedFor } from "../shared/own-volumes.ts";
 import { guestHosts, inspect, lvmHint, refusal, type TaskDependencies } from "../shared/task-context.ts";
 import { isUnmounted } from "../shared/unmounted-disks.ts";
 
@@ -79,7 +81,8 @@ export function detachedImages({ startCheck, policy }: TaskDependencies, guest: 
 }
 
 /** Returns a function that says whether Berth has created a file for the guest. */
-function creationCheck({ home, policy, config, pools }: TaskDependencies, guest: GuestId) {
+function creationCheck(deps: TaskDependencies, guest: GuestId) {
+  const { home, policy, config, pools } = deps;
   const jobs = readJobs(home.stateDir, () => {}).map(({ job }) => job);
   const given = givenFiles(jobs).filter((file) => file.guest === guest);
   const promise = policy.promises.get(guest);
@@ -91,7 +94,10 @@ function creationCheck({ home, policy, config, pools }: TaskDependencies, guest:
     if (last !== undefined) return last.isCreated && (last.inode ?? inode) === inode;
     const [pool, volume] = [pools.directoryOf(path), volumeNameIn(path ?? "")];
     if (pool === undefined || volume === undefined) return path === built;
-    return isVolumeFor(guest, volume) && (await pools.ownerReader(pools.volumes(pool))(volume)) === "this-fleet";
+    return (
+      (await isCreatedFor(deps, guest, pool, volume)) &&
+      (await pools.ownerReader(pools.volumes(pool))(volume)) === "this-fleet"
+    );
   };
 }
 

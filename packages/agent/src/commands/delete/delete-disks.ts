@@ -98,6 +98,7 @@ export function lastEpoch({ records, ownership }: TaskDependencies, guest: Guest
 
 export async function presenceOf(deps: TaskDependencies, guest: GuestId, hosts: readonly HostId[]) {
   const { promises, guarded } = deps.policy.inForce;
+  if (guest.includes("/") && deps.backups.formerGuest(guest) === undefined) return `the policy promises ${guest} again`;
   if (
     [...promises, ...guarded].some(({ kind, name, state }) => kind === "guest" && name === guest && state !== "delete")
   )

@@ -1,24 +1,65 @@
+import { versionHost } from "@berth/claims";
 import { guestWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
+import type { JobStep } from "../../jobs/engine/job-schema.ts";
+import { refusal } from "../../operations/host-checks.ts";
+import { requireLevel } from "../../operations/member-checks.ts";
 import type { FleetAccess } from "../fleet-access.ts";
-import { commandRow, onGuest, type PlanContext, type PlannedCommand } from "../guest-command.ts";
+import { commandRow, idField, onGuest, type PlanContext, type PlannedCommand } from "../guest-command.ts";
 import { asRefusal, definingHosts, findKeptDisks, guestHosts, RemoteGuest } from "../shared/remote-guest.ts";
 
-const command = onGuest("delete", { disks: z.boolean().optional(), foreign_volumes: z.boolean().optional() });
+const command = onGuest("delete", {
+  disks: z.boolean().optional(),
+  foreign_volumes: z.boolean().optional(),
+  id: idField,
+});
 
 export const deleteGuest = commandRow({
   ...command,
   summary: "Shuts a guest down and removes its promise. Its disks are kept unless `disks` is set.",
   right: "policy",
+  text: ({ guest, id }) => `delete ${guest}${id === undefined ? "" : ` --id ${id}`}`,
+  // No promise can have a name with a slash, so the job leaves the present guest of that name alone.
+  guests: ({ guest, id }) => [id === undefined ? guest : `${guest}/${id}`],
   steps: ({ disks }) => [
     "retire",
     "undefine",
     ...(disks ? (["delete-volumes", "delete-disks"] as const) : []),
     "forget",
   ],
-  plan: planDelete,
+  plan: (request, context) => (request.id === undefined ? planDelete : planFormer)(request, context),
 });
+
+async function planFormer(
+  { guest, id, disks, foreign_volumes: foreign }: z.infer<typeof command.request>,
+  { fleet }: PlanContext,
+): Promise<PlannedCommand> {
+  requireLevel(6, "--id", await fleet.rollout());
+  const name = `${guest}/${id}`;
+  const former = fleet.backups?.formerGuest(name);
+  if (former === undefined || former.state === "deleted")
+    throw refusal(`no former guest named ${guest} has the id ${id} and kept disks`, "See `berth get former-guests`.");
+  if (former.state !== "displaced")
+    throw refusal(`that is the last guest of its name`, `Run \`berth delete ${guestWord(guest)} --disks\`.`);
+  if (!disks) throw refusal(`${guest} with that id is already deleted`, "Add --disks to delete its kept disks.");
+  const [{ self }, { up }] = [await fleet.snapshot(), await guestHosts(fleet)];
+  const remote = new RemoteGuest(name, up.find((host) => versionHost(host) === former.host) ?? self, fleet);
+  const { sentences, steps } = await planRemoval(remote, foreign);
+  return { host: remote.host, sentences, steps };
+}
+
+async function planRemoval(guest: RemoteGuest, foreign: boolean | undefined) {
+  const plan = await guest.plan({ kind: "delete-disks" });
+  const task = { kind: "delete-disks", paths: plan.paths ?? [], epoch: plan.epoch } as const;
+  const removal = { kind: "delete-volumes", foreign } as const;
+  const { places = [], epoch, sentences } = await guest.plan(removal);
+  const steps: JobStep[] = [
+    ...(places.length > 0 ? [{ kind: removal.kind, task: { ...removal, places, epoch }, paths: places }] : []),
+    { kind: task.kind, task, paths: task.paths },
+  ];
+  return { sentences: [...sentences, ...plan.sentences], steps };
+}
 
 async function planDelete(
   { guest: name, disks = false, foreign_volumes: foreign }: z.infer<typeof command.request>,
@@ -27,26 +68,20 @@ async function planDelete(
   // Nothing may be shut down unless every reachable host can say when its definition is gone.
   const defining = await definingHosts(name, fleet).catch(asRefusal);
   const guest = disks ? await hostOfDisks(name, defining, fleet) : undefined;
-  const plan = await guest?.plan({ kind: "delete-disks" });
-  const task = plan && ({ kind: "delete-disks", paths: plan.paths ?? [], epoch: plan.epoch } as const);
-  const removal = { kind: "delete-volumes", foreign } as const;
-  const volumes = await guest?.plan(removal);
-  const { places = [], epoch } = volumes ?? {};
+  const removal = guest && (await planRemoval(guest, foreign));
   const { away: without } = await guestHosts(fleet);
   return {
     host: guest?.host,
     sentences: [
       `${name} is shut down now, and every host removes its definition.`,
-      ...(volumes?.sentences ?? []),
-      ...(plan?.sentences ?? [
+      ...(removal?.sentences ?? [
         `Its disks are kept. \`berth delete ${guestWord(name)} --disks\` can still delete them later.`,
       ]),
     ],
     steps: [
       { kind: "retire", edit: { kind: "retire", mayBeUnpromised: disks } },
       { kind: "undefine", without },
-      ...(places.length > 0 ? [{ kind: removal.kind, task: { ...removal, places, epoch }, paths: places }] : []),
-      ...(task ? [{ kind: task.kind, task, paths: task.paths }] : []),
+      ...(removal?.steps ?? []),
       { kind: "forget", edit: { kind: "forget", mayBeUnpromised: true }, without },
     ],
   };

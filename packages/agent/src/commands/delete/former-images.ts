@@ -1,7 +1,8 @@
 import type { GuestId } from "@berth/claims";
-import { isVolumeFor, volumeNameIn, writtenDisks } from "@berth/domain-xml";
+import { volumeNameIn, writtenDisks } from "@berth/domain-xml";
 import { leftPlaces } from "@berth/records/former-disks";
 import { statedDevices } from "../../jobs/policy-edits/hardware-edits.ts";
+import { isCreatedFor } from "../shared/own-volumes.ts";
 import { inspect, type TaskDependencies } from "../shared/task-context.ts";
 import { placeOf } from "../volumes/volume-guest.ts";
 
@@ -17,11 +18,13 @@ export async function formerImages(deps: TaskDependencies, guest: GuestId): Prom
     [...deps.pools.declared.keys()].map(async (declared) => {
       const pool = await deps.pools.named(declared);
       const names = await deps.pools.volumes(pool).list();
-      return { at: (name: string) => placeOf(deps, { pool, name }), names };
+      const own = [];
+      for (const name of names) if (await isCreatedFor(deps, guest, pool, name)) own.push(name);
+      return { at: (name: string) => placeOf(deps, { pool, name }), names, own };
     }),
   );
   const listed = pools.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
-  const former = new Set(listed.flatMap(({ at, names }) => names.filter((name) => isVolumeFor(guest, name)).map(at)));
+  const former = new Set(listed.flatMap(({ at, own }) => own.map(at)));
   for (const place of [...leftPlaces(record), ...(record.extension?.formerDisks ?? [])]) {
     const name = volumeNameIn(place);
     if (name !== undefined && listed.some(({ at, names }) => at(name) === place && !names.includes(name))) continue;

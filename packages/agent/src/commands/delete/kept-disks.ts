@@ -19,11 +19,15 @@ export async function keptDisks(
   await recordRemoval(deps, guest);
   // The answer does not depend on this record, so a failure to make it is ignored.
   if (!isRelayed) await recordMissedDeletion(deps, guest).catch(() => {});
-  const record = deps.records.get(guest);
+  const [record, named] = [deps.records.get(guest), deps.startCheck.guestsNamed(guest)];
+  const others = named.filter((each) => each.record !== record);
+  const otherDisks = await Promise.all(
+    others.map((each) => (each.record ? remainingDisks(deps, each.record) : each.disks)),
+  );
   return {
-    recorded: record === undefined ? [] : await remainingDisks(deps, record),
+    recorded: named.some((each) => each.record === record) && record ? await remainingDisks(deps, record) : [],
     hasRecord: record !== undefined,
-    displaced: record && [...(await promiseOf(deps.recorder.machine.home.builtPredecessorDisks(record)))],
+    displaced: otherDisks.flat(),
     files: isBuilt ? await builtFiles(deps, guest) : [],
   };
 }
@@ -58,6 +62,8 @@ function homeOf(deps: TaskDependencies, record: StateRecord): HostId | undefined
 
 /** Records that this host has deleted a guest's disks, even if the guest's home was wiped or has left the fleet. */
 export async function recordDeletion(deps: TaskDependencies, guest: GuestId): Promise<void> {
+  // A displaced guest has no record of its own that could change.
+  if (guest.includes("/")) return;
   const record = deps.records.get(guest);
   if (record === undefined || (record.applied && record.host === versionHost(deps.home.self)))
     return recordRemoval(deps, guest);
@@ -65,7 +71,7 @@ export async function recordDeletion(deps: TaskDependencies, guest: GuestId): Pr
 }
 
 /** A disk counts as remaining if its storage does not respond or is not mounted, or if its host cannot be asked. */
-async function remainingDisks(deps: TaskDependencies, record: StateRecord): Promise<string[]> {
+export async function remainingDisks(deps: TaskDependencies, record: StateRecord): Promise<string[]> {
   const home = homeOf(deps, record);
   const isHome = home === deps.home.self;
   const remains = async ({ source, shared }: RecordedDisk) => {

@@ -1,8 +1,10 @@
 /** The checks of a new guest's devices and addresses. They read device XML, so they cover every way of stating a device. */
+
 import { attributeOf, childNamed, imageFormat, parseXml, type XmlElement } from "@berth/domain-xml";
 import { firstLink, type GuestLink, linksOf } from "@berth/host-policy/guest-links";
 import { isSharedPath } from "@berth/host-policy/shared-path";
 import type { GuestPromise } from "@berth/model";
+import { diskFileTag, tagValues } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import type { ImageRequest } from "@berth/storage";
@@ -109,7 +111,8 @@ function hasOutsideGateway({ ip }: NewGuest): boolean {
 /** What the operator should know of the guest's disk, login and first start. */
 export function newGuestNotes(guest: NewGuest, { volumeDir }: BerthConfig): readonly string[] {
   const { name, image, pool, user, keys, password, userData, ip } = guest;
-  const [disk, devices] = [`${volumeDir}/${name}.qcow2`, parseDevices(guest)];
+  const [file = `${name}.qcow2`] = tagValues(guest.tags ?? [], diskFileTag);
+  const [disk, devices] = [`${volumeDir}/${file}`, parseDevices(guest)];
   const isBased = pool === undefined && image !== undefined;
   const isInstalled = image === undefined && devices.some((device) => device.name === "graphics");
   return [

@@ -1,12 +1,15 @@
 /** Adds a guest. Its disk exists before policy promises it. */
-import { cacheTag } from "@berth/policy";
+
+import { cacheTag, diskFileTag, idTag, tagValues } from "@berth/policy";
 import * as z from "zod";
 import type { NewGuest } from "../../converge/new-guest-schema.ts";
+import { withId } from "../../jobs/policy-edits/identity-edits.ts";
 import { hasQuorum, refusal } from "../../operations/host-checks.ts";
+import { writesIds } from "../../operations/member-checks.ts";
 import { type CheckContext, commandRow, type PlanContext, type PlannedCommand, planTask } from "../guest-command.ts";
 import { cacheOfFile, withDiskCache } from "../shared/disk-cache.ts";
 import { checkImage } from "../shared/image-checks.ts";
-import { guestHosts, RemoteGuest, refuseExisting, refuseKeptDisks } from "../shared/remote-guest.ts";
+import { avoidKeptDisks, guestHosts, RemoteGuest, refuseExisting } from "../shared/remote-guest.ts";
 import { poolHost } from "../volumes/pools.ts";
 import { checkOnHosts, newGuestNotes, parseDevices } from "./new-guest-checks.ts";
 import { completeGuest, type NewGuestRequest, newGuestRequest } from "./new-guest-request.ts";
@@ -30,18 +33,22 @@ async function check(request: NewGuestRequest, { fleet, id, preview, readConfig 
   // A name that is taken explains more than its disk, which exists too.
   await preview({ kind: "new", guest: provisional });
   await refuseExisting(name, fleet);
-  const kept = await refuseKeptDisks(provisional, fleet);
+  const tag = writesIds(await fleet.rollout()) ? id : undefined;
+  const { notes: kept, diskFile } = await avoidKeptDisks(provisional, tag, fleet);
   const host = pool === undefined ? undefined : await poolHost(pool, fleet);
   const use = pool === undefined ? "base" : "copy";
   const checked =
     path === undefined ? undefined : await checkImage({ path, use }, { name, fleet, ...(host && { host }) });
-  const guest = completeGuest(request, id, checked?.image?.bytes ?? 0);
+  const complete = completeGuest(request, id, checked?.image?.bytes ?? 0);
+  const tags = withId([...(complete.tags ?? []), ...(diskFile ? [`${diskFileTag}=${diskFile}`] : [])], tag);
+  const guest = { ...complete, ...((tags.length > 0 || complete.tags) && { tags: [...tags] }) };
   const warnings = [...kept, ...(checked?.warnings ?? []), ...(await checkOnHosts(guest, fleet))];
   return { command: guest, sentences: [...warnings, ...newGuestNotes(guest, await readConfig())] };
 }
 
 async function plan(guest: NewGuest, { fleet, id }: PlanContext): Promise<PlannedCommand> {
-  const task = { kind: "new-disk", bytes: guest.diskMib * 1024 ** 2, image: guest.image } as const;
+  const [[file], [guestId]] = [tagValues(guest.tags ?? [], diskFileTag), tagValues(guest.tags ?? [], idTag)];
+  const task = { kind: "new-disk", bytes: guest.diskMib * 1024 ** 2, image: guest.image, file, guestId } as const;
   if (guest.pool !== undefined) {
     const host = await poolHost(guest.pool, fleet);
     const { plan, step } = await planTask(new RemoteGuest(guest.name, host, fleet), { ...task, pool: guest.pool, id });

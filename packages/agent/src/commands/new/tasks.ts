@@ -29,8 +29,9 @@ async function newDisk(subject: TaskSubject, task: TaskOf<"new-disk">): Promise<
   const { bytes, image, pool } = task;
   if (image !== undefined) await requireFitting(image, pool === undefined ? "base" : "copy", bytes);
   if (pool !== undefined) return createVolume(subject, await deps.pools.named(pool), task);
-  if (guest.includes("/")) throw refusal(`${guest} cannot be part of a file name`);
-  const path = `${deps.config.volumeDir}/${guest}.qcow2`;
+  const { file = `${guest}.qcow2` } = task;
+  if (file.includes("/")) throw refusal(`${guest} cannot be part of a file name`);
+  const path = `${deps.config.volumeDir}/${file}`;
   await recordAtHome(deps, guest);
   // A start would take an empty image for the data of a recorded or promised guest of this name.
   const isRecorded = deps.records.get(guest)?.disks.some(({ source }) => source.place === path);

@@ -10,6 +10,7 @@ import {
 } from "@berth/domain-xml";
 import { withFollowedPolicy } from "@berth/host-policy/rollout/followed-policy";
 import { fingerprintOf, isSameDisk, sourceAt } from "@berth/records/disks";
+import { idOf } from "@berth/records/state-record";
 import { AgentError, conditionOf, reasonOf } from "@berth/runtime/agent-error";
 import { backingChain, type DiskSource, diskHost } from "@berth/storage";
 import { writtenPaths } from "../../converge/new-guest-policy.ts";
@@ -112,12 +113,14 @@ async function definedUses({ domains, hypervisors }: TaskDependencies): Promise<
   return uses;
 }
 
-/** A record under a former name of the excepted guest has its UUID. */
-function recordedUses({ records }: TaskDependencies, except: GuestId | undefined): readonly Use[] {
-  return records.guests.flatMap((guest) => {
-    const record = records.get(guest);
-    if (record === undefined || record.extension?.off === "deleted" || record.uuid === records.get(except ?? "")?.uuid)
-      return [];
+/** A record under a former name of the excepted guest has its id. A displaced guest may return to its disks. */
+function recordedUses({ records, startCheck }: TaskDependencies, except: GuestId | undefined): readonly Use[] {
+  const [own, ownId = own && idOf(own)] = [startCheck.recordOf(except ?? ""), except?.split("/")[1]];
+  const known = records.guests.flatMap((name) => startCheck.guestsNamed(name).filter((each) => each.name === name));
+  return known.flatMap(({ id, name, state, record, disks }) => {
+    const guest = state === "displaced" ? `an earlier guest named ${name}` : name;
+    if (state === "deleted" || id === ownId) return [];
+    if (record === undefined) return disks.map((place) => ({ guest, source: sourceAt(place) }));
     const sources = record.disks.flatMap(({ source, backing }) => [source, ...backing.map(sourceAt)]);
     return [...usesIn(guest, record.xml), ...sources.map((source) => ({ guest, source }))];
   });

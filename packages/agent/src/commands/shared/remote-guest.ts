@@ -150,46 +150,44 @@ export async function findKeptDisks(guest: string, fleet: FleetAccess, builtOn?:
 }
 
 /**
- * Warns of a guest with disks of its own, whose record will replace the one that belongs to kept disks.
+ * Names the kept disks of an earlier guest, whose name goes to a guest with disks of its own.
  * @param xml the guest's definition, if it may continue on those disks
  */
 export async function keptRecordWarnings(name: string, fleet: FleetAccess, xml = ""): Promise<string[]> {
   const own = disksOf(xml).flatMap(({ source, backing }) => [source.place, ...backing]);
   const disks = (await findKeptDisks(name, fleet)).disks.filter((disk) => !own.includes(disk));
-  const warning = `warning: an earlier guest named ${name} has left ${disks.join(", ")}. Its disks stay, but once another guest has run under that name, a rollback may leave it off and \`berth delete --disks\` does not find them.`;
+  const warning = `An earlier guest named ${name} keeps ${disks.join(", ")}; see \`berth get former-guests\`.`;
   return disks.length === 0 ? [] : [warning];
 }
 
 /**
- * Refuses a new guest that would start on a disk which an earlier guest of its name has left.
- * Returns a warning of the hosts that may have such a disk and have not answered.
+ * Refuses a new guest that would start on a file that is not its own. Returns the name of its disk if an earlier guest
+ * has the usual one, and a warning of the hosts that may have such a file and have not answered.
+ * @param id undefined if the guest gets no id
  */
-export async function refuseKeptDisks(
+export async function avoidKeptDisks(
   { name, pool, image, hostClass }: NewGuest,
+  id: string | undefined,
   fleet: FleetAccess,
-): Promise<string[]> {
+) {
   const { answers, unchecked, disks } = await findKeptDisks(name, fleet, pool === undefined ? hostClass : undefined);
   const result = `${name} would start from it instead of ${image === undefined ? "the installer" : "the image"}`;
-  if (disks.length > 0)
-    throw new AgentError(
-      "REFUSED",
-      `${disks[0]} already exists as the disk of an earlier guest named ${name}, and ${result}`,
-      {
-        remedy: `Choose another name, move that disk away, or delete it with \`berth delete ${guestWord(name)} --disks\`.`,
-      },
+  const kept = [...new Set([...disks, ...answers.flatMap((each) => each.displaced ?? [])])];
+  // Without an id, the promise would look like a rollback.
+  if (kept.length > 0 && id === undefined)
+    throw refusal(
+      `${kept[0]} already exists as the disk of an earlier guest named ${name}, and ${result}`,
+      `Choose another name, or delete that disk; see \`berth get former-guests\`. With --push, a fleet whose hosts are all upgraded gives ${name} a disk of its own.`,
     );
+  const notes = disks.map((disk) => `An earlier guest named ${name} keeps ${disk}; see \`berth get former-guests\`.`);
+  const isUsed = kept.length > 0 || fleet.backups?.hasEarlierGuest(name) === true;
+  if (id !== undefined && isUsed)
+    return { notes, ...(pool === undefined && { diskFile: `${name}-${id.slice(0, 8)}.qcow2` }) };
   const taken = answers.find(({ files }) => files.length > 0);
   if (taken !== undefined)
     throw new AgentError("REFUSED", `${taken.files[0]} already exists on ${taken.host}, and ${result}`, {
       remedy: "Choose another name, or move that file away.",
     });
-  const [displaced] = answers.flatMap((each) => each.displaced ?? []);
-  if (pool === undefined && displaced !== undefined)
-    throw new AgentError(
-      "REFUSED",
-      `an earlier guest named ${name} has left ${displaced}, and the new guest would be mistaken for that one`,
-      { remedy: "Choose another name, create the guest in a pool with `--pool`, or move that disk away." },
-    );
   const warning = `warning: ${unchecked.join(", ")} could not be checked for an earlier disk named ${name}.qcow2. If the first start finds one there, ${result}.`;
-  return unchecked.length === 0 ? [] : [warning];
+  return { notes: unchecked.length === 0 ? [] : [warning] };
 }

@@ -23,6 +23,7 @@ import type { StateRecordStore } from "../../storage/records/state-record-store.
 import type { StateRecorder } from "../../storage/records/state-recorder.ts";
 import type { BackupStore } from "../backups/backup-store.ts";
 import type { DiskExports } from "../backups/disk-exports.ts";
+import type { IdentityCheck } from "../backups/guest-identity.ts";
 
 export interface TaskDependencies
   extends Pick<HostContext, "agent" | "config" | "home" | "policy" | "domains" | "ownership" | "eventLog" | "network"> {
@@ -32,9 +33,9 @@ export interface TaskDependencies
   readonly spaceMonitor: { refresh(): void };
   readonly diskAccess: Pick<DiskAccess, "use">;
   readonly hypervisors: Pick<HostHypervisors, "of" | "uriOf" | "hasMemory">;
-  readonly records: Pick<StateRecordStore, "get" | "guests">;
-  readonly startCheck: Pick<StartCheck, "recordOf" | "dataObstacles" | "incompleteCopy" | "reverting">;
-  readonly recorder: Pick<StateRecorder, "machine" | "aboutToCommit">;
+  readonly records: Pick<StateRecordStore, "get" | "guests" | "withFirmwareAt">;
+  readonly startCheck: IdentityCheck & Pick<StartCheck, "dataObstacles" | "incompleteCopy" | "reverting">;
+  readonly recorder: Pick<StateRecorder, "machine" | "aboutToCommit" | "endStop">;
   readonly preparer: Pick<StartPreparer, "redefine">;
   readonly backups: BackupStore;
   readonly exports: Omit<DiskExports, keyof Service>;

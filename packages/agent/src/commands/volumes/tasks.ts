@@ -1,3 +1,4 @@
+import { withFormerGuest } from "../delete/former-guests.ts";
 import type { TaskRows } from "../shared/task-context.ts";
 import { diskPlanner, planner } from "../shared/task-planners.ts";
 import { repairReplicas, verifyReplicas } from "./replica-tasks.ts";
@@ -11,7 +12,7 @@ export const volumeTasks: TaskRows<"move-disk" | "delete-volumes" | "repair-repl
     volumeRecovery: { recover: recoverMovedDisk },
   },
   "delete-volumes": {
-    plan: planner(({ deps, guest }, task) => deleteVolumes(deps, guest, task)),
+    plan: planner(({ deps, guest }, task) => deleteVolumes(withFormerGuest(deps, guest), guest, task)),
     text: (guest) => `delete the volumes of ${guest}`,
     volumeRecovery: { recover: recoverVolumeDeletion },
   },

@@ -1,4 +1,5 @@
 /** Creates volumes in pools: empty, from an image, or as copies of a guest's disks. */
+
 import {
   childNamed,
   hasEncryptedImage,
@@ -23,6 +24,7 @@ import {
 } from "../shared/disk-export.ts";
 import { requireSpace, withinReserve } from "../shared/free-space.ts";
 import { readIntent } from "../shared/job-files.ts";
+import { guestIdOf } from "../shared/own-volumes.ts";
 import {
   type DiskGuest,
   type InterruptedTask,
@@ -50,7 +52,7 @@ export interface NewVolume extends GuestVolume {
   /** How much of a thin pool it takes at once. */
   readonly usedBytes: number;
   /** The guest that the volume's mark names. */
-  readonly owner: Pick<VolumeMark, "guest" | "uuid">;
+  readonly owner: Pick<VolumeMark, "guest" | "uuid" | "id">;
 }
 
 type Subject = Pick<DiskGuest, "deps" | "guest" | "jobId">;
@@ -123,9 +125,13 @@ export function hostsSentence({ pools }: TaskDependencies, guest: string, pool: 
   return mirror === undefined ? [] : [`${guest} can then run only on ${mirror.hosts.join(" and ")}.`];
 }
 
-function ownerOf({ guest, next }: Pick<DiskGuest, "guest"> & Partial<Pick<DiskGuest, "next">>): NewVolume["owner"] {
+function ownerOf({
+  deps,
+  guest,
+  next,
+}: Pick<DiskGuest, "deps" | "guest"> & Partial<Pick<DiskGuest, "next">>): NewVolume["owner"] {
   const uuid = next && childNamed(next, "uuid");
-  return { guest, uuid: uuid && textOf(uuid) };
+  return { guest, uuid: uuid && textOf(uuid), id: guestIdOf(deps, guest) };
 }
 
 export function beginMirror(deps: TaskDependencies, running: GuestImages, volume: GuestVolume): Promise<void> {
@@ -149,7 +155,7 @@ export async function createVolume(
     bytes,
     name: volumeName(guest, target, id),
     usedBytes: image ? await imageFiles.copyBytes(image) : 0,
-    owner: ownerOf(subject),
+    owner: task.kind === "new-disk" ? { guest, uuid: task.guestId, id: task.guestId } : ownerOf(subject),
   };
   await requireRoom(deps, [volume]);
   return {

@@ -1,5 +1,5 @@
 import type { GuestId } from "@berth/claims";
-import { disksByTarget, isVolumeFor, parseXml, readDisk, volumeNameIn } from "@berth/domain-xml";
+import { disksByTarget, parseXml, readDisk, volumeNameIn } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
 import { ownerObstacle, removeOrRefusal } from "@berth/records/jobs/storage/volume-removal";
 import type { DiskSource } from "@berth/storage";
@@ -10,6 +10,7 @@ import { detachedImages, wasDetached } from "../delete/deletable-files.ts";
 import { lastEpoch, presenceOf } from "../delete/delete-disks.ts";
 import { fleetImageUsers } from "../shared/image-users.ts";
 import { readIntent } from "../shared/job-files.ts";
+import { isCreatedFor } from "../shared/own-volumes.ts";
 import {
   guestHosts,
   type InterruptedTask,
@@ -86,7 +87,7 @@ async function whyNotOwn(
   if (detachedImages(deps, guest).includes(placeOf(deps, { pool, name }))) return wasDetached;
   if (foreign) return undefined;
   if (volumeNameIn(name) === undefined) return "Berth has not created it; --foreign-volumes deletes it too";
-  if (!isVolumeFor(guest, name) && !hasRunWith(deps, guest, placeOf(deps, { pool, name })))
+  if (!hasRunWith(deps, guest, placeOf(deps, { pool, name })) && !(await isCreatedFor(deps, guest, pool, name)))
     return `it was created for another guest, and ${guest} has not run with it; --foreign-volumes deletes it too`;
   // The guest's record or promise names the volume, which is enough for one that states no fleet.
   return (await ownerOf(name)) === "other-fleet"

@@ -83,7 +83,7 @@ export async function readingOf(
   const chosen = withGeneratedValues(wanted, observed.root, before);
   const named =
     wanted.name === "domain"
-      ? withStopOnError(withGuestIdentity(chosen, promise.name, identitySeed), scsiReservations)
+      ? withStopOnError(withGuestIdentity(chosen, promise, identitySeed), scsiReservations)
       : chosen;
   const [now, then] = await Promise.all([
     hypervisor.readDefinition(writeXml(named)),

@@ -25,7 +25,7 @@ import { readingOf } from "./definition-knowledge.ts";
 
 export interface DefinitionDependencies extends Pick<HostContext, "config" | "policy"> {
   readonly hypervisors: Pick<HostHypervisors, "of">;
-  readonly startCheck: Pick<StartCheck, "recordOf">;
+  readonly startCheck: Pick<StartCheck, "recordOf" | "identified">;
 }
 
 export async function definedXml({ hypervisors }: DefinitionDependencies, guest: GuestId): Promise<string | undefined> {
@@ -38,7 +38,13 @@ export function firstDefinition({ policy, config, startCheck }: DefinitionDepend
   const promise = policy.promises.get(guest);
   if (promise?.state !== "down" || startCheck.recordOf(guest) !== undefined) return undefined;
   const root = rootOf(promise.resources.spec?.xml);
-  return root && withStopOnError(withGuestIdentity(root, guest, config.identitySeed), config.scsiReservations);
+  return (
+    root &&
+    withStopOnError(
+      withGuestIdentity(root, startCheck.identified(promise), config.identitySeed),
+      config.scsiReservations,
+    )
+  );
 }
 
 /** Defines a guest that has never run as its first start would, unless this host has a domain for it. */

@@ -12,7 +12,7 @@ import type { HostContext } from "../../core/host-context.ts";
 import type { Caller } from "../../core/rpc.ts";
 import type { Service } from "../../core/service.ts";
 import { promiseOf, realTimers } from "../../core/tasks.ts";
-import { hasQuorum } from "../../operations/host-checks.ts";
+import { hasQuorum, refusal } from "../../operations/host-checks.ts";
 import type { SnapshotSource } from "../../operations/operations.ts";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
 import { shortId } from "../../status/items/job-items.ts";
@@ -101,18 +101,39 @@ export class JobEngine implements Service {
     this.#engine.stop();
   }
 
-  #handlerOf({ taskHost }: GuestJob, { kind, task }: JobStep): StepHandler {
+  #handlerOf(job: GuestJob, { kind, task, guest }: JobStep): StepHandler {
     const { fleet, jobSigning } = this.#deps;
-    if (task !== undefined) return taskHost === undefined ? taskStep(this.#deps, task) : abandonedStep(taskHost);
+    const { taskHost } = job;
+    if (task !== undefined && taskHost !== undefined) return abandonedStep(taskHost);
     const handlers = { ...powerSteps(fleet), ...policySteps(fleet, jobSigning) };
-    return handlers[kind as keyof typeof handlers];
+    const handler = task === undefined ? handlers[kind as keyof typeof handlers] : taskStep(this.#deps, task);
+    return {
+      ...handler,
+      perform: async (turn) => {
+        if (guest === undefined && kind !== "start" && !turn.job.hasBegun) this.#requireSameGuest(job);
+        await handler.perform(turn);
+      },
+    };
+  }
+
+  /** A push can give the name to another guest while the job waits. */
+  #requireSameGuest(job: GuestJob): void {
+    const name = guestOf(job);
+    const meaning = this.#deps.startCheck.meaningOf(name);
+    const isPromised = this.#deps.backups.guest(name) !== undefined;
+    // After a rename's edit, its old name is free.
+    if (job.guestId === undefined || job.steps.slice(0, job.at).some(({ edit }) => edit?.kind === "rename")) return;
+    if (
+      meaning.is === "known" ? meaning.guest.id !== job.guestId : isPromised && this.#deps.startCheck.isSuccessor(name)
+    )
+      throw refusal(`${name} is another guest than the command was given for`, "Repeat the command.");
   }
 
   #hostsOf(guest: string, snapshot: AgentSnapshot): GuestHosts {
     const candidates = [...reachabilityByHost(snapshot).values()]
       .filter(({ isReachable }) => isReachable)
       .flatMap(({ host, member }) => (member?.hypervisor && member.role !== "observer" ? host : []));
-    const recordedBy = this.#deps.records.get(guest)?.host;
+    const recordedBy = (this.#deps.records.get(guest) ?? this.#deps.backups.formerGuest(guest))?.host;
     return {
       candidates,
       owner: guestItemsByName(snapshot).get(guest)?.[0]?.owner ?? undefined,

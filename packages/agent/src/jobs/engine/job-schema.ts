@@ -38,6 +38,8 @@ export const pushedSchema = z.object({
 const stepSchema = z.object({
   kind: z.enum(Object.keys(stepTraits) as StepKind[]),
   task: guestCalls.planTask[0].shape.task.optional(),
+  /** The step concerns this name of the job, and not its first. */
+  guest: text.optional(),
   /** The files of the task, as the operator has confirmed them. */
   paths: z.array(text).optional(),
   edit: guestEditSchema.optional(),
@@ -55,6 +57,8 @@ export const jobSchema = ballotSchema.extend({
   version: z.literal(1),
   id: z.uuid(),
   guests: z.tuple([text], text),
+  /** The id of the first of `guests` when the job was planned. Release 0.5.0 drops it. */
+  guestId: text.optional(),
   steps: z.array(stepSchema).readonly(),
   command: text,
   operator: text,
@@ -97,7 +101,7 @@ export type GuestJob = z.infer<typeof jobSchema>;
 export type JobProgress = z.infer<typeof progressSchema>;
 
 export function newJob(
-  parts: Pick<GuestJob, "id" | "guests" | "steps" | "command" | "operator" | "origin" | "afterPolicy">,
+  parts: Pick<GuestJob, "id" | "guests" | "guestId" | "steps" | "command" | "operator" | "origin" | "afterPolicy">,
 ): GuestJob {
   const start = { round: 0, host: parts.origin, serial: 1, phase: "forward", at: 0, hasBegun: false } as const;
   return { version: 1, ...parts, ...start, createdMs: Date.now(), log: [] };

@@ -57,7 +57,7 @@ export class JobTurn {
   }
 
   get guest(): string {
-    return this.job.guests[0];
+    return this.step.guest ?? this.job.guests[0];
   }
 
   get step(): JobStep {

@@ -109,7 +109,7 @@ async function checkEdit(
     );
   const edits = await commandEditsOf(base);
   const before = new PolicyDraft(base, base.entry === null ? undefined : await evaluate(base));
-  const { content, names, adds, warning } = await edit(before);
+  const { content, names, adds, removes, warning } = await edit(before);
   const warnings = warning === undefined ? [] : [warning];
   const load = await evaluate(content);
   const known = new Set(
@@ -124,7 +124,7 @@ async function checkEdit(
   const after = new PolicyDraft(content, load).promises;
   const expected = [
     ...before.promises.map(({ name }) => name).filter((name) => !names.includes(name)),
-    ...(adds ? names : []),
+    ...(adds ? names.filter((name) => name !== removes) : []),
   ];
   const promised = new Set(after.map(({ name }) => name));
   const lost = expected.find((name) => !promised.has(name));

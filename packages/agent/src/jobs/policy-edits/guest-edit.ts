@@ -16,6 +16,7 @@ import { UserDataError } from "../../converge/user-data.ts";
 import { refusal } from "../../operations/host-checks.ts";
 import { refuseConflicts, refusePromised } from "./guest-conflicts.ts";
 import { editDevice, editDevices, editSize, parsed, statedDevices } from "./hardware-edits.ts";
+import { renameGuest, withId, withoutTag } from "./identity-edits.ts";
 import type { EditedPolicy, PolicyDraft } from "./policy-draft.ts";
 
 const text = z.string();
@@ -24,7 +25,14 @@ const size = z.int().optional();
 /** `key` is the target of a disk, or the MAC address of an interface. */
 export const guestEditSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("new"), guest: newGuestSchema }),
-  z.object({ kind: z.literal("clone"), name: text, xml: text, isDown: z.boolean(), hostClass: text.optional() }),
+  z.object({
+    kind: z.literal("clone"),
+    name: text,
+    xml: text,
+    isDown: z.boolean(),
+    hostClass: text.optional(),
+    id: text.optional(),
+  }),
   z.object({ kind: z.literal("resize"), cpus: size, memoryKib: size, diskMib: size }),
   z.object({ kind: z.literal("add-device"), key: text, xml: text }),
   /** With `isOptional`, a promise that no command can edit stays as it is. */
@@ -45,8 +53,12 @@ export const guestEditSchema = z.discriminatedUnion("kind", [
     meta: z.array(text).readonly(),
     details: promiseDetailsSchema.optional(),
     isNew: z.boolean(),
+    id: text.optional(),
   }),
-  z.object({ kind: z.literal("bring-up") }),
+  /** Promises the guest under another name, as down. */
+  z.object({ kind: z.literal("rename"), name: text, id: text }),
+  /** `name` is that of a renamed guest. */
+  z.object({ kind: z.literal("bring-up"), name: text.optional(), state: text.optional() }),
   z.object({ kind: z.literal("insert"), key: text, file: text }),
   z.object({ kind: z.enum(["remove-device", "eject"]), key: text }),
   /** The disks of a guest that was deleted earlier have no promise. */
@@ -80,7 +92,16 @@ export async function applyEdit(
     refusePromised(name, draft.guests);
     const { type, hostClass, meta: tags } = draft.promiseOf(guest);
     // The definition already has what the build tags describe.
-    const meta = [...tags.filter((tag) => !isBuildTag(tag) && !tag.trim().startsWith(creationTagName)), created(name)];
+    const meta = withId(
+      [
+        ...withoutTag(
+          tags.filter((tag) => !isBuildTag(tag)),
+          creationTagName,
+        ),
+        created(name),
+      ],
+      edit.id,
+    );
     const existing = [{ name, type, state: isDown ? "down" : "create", meta, xml } as const];
     const edited = await draft.append([name], (appending) =>
       importedPolicy({ existing, environmentHost: edit.hostClass ?? hostClass }, appending),
@@ -93,7 +114,7 @@ export async function applyEdit(
     const { xml, hostClass: environmentHost, isNew } = edit;
     refusePromised(guest, draft.guests);
     const tags = edit.meta.filter((tag) => !isBuildTag(tag) && !(isNew && tag.trim().startsWith(creationTagName)));
-    const meta = isNew ? [...tags, created(guest)] : tags;
+    const meta = withId(isNew ? [...tags, created(guest)] : tags, edit.id);
     // A handle and the outcome's classes stand for one promise, so a copy has neither.
     const { handle, classes, ...details } = edit.details ?? {};
     const holder = handle === undefined ? undefined : draft.promises.find((each) => each.handle === handle);
@@ -109,6 +130,9 @@ export async function applyEdit(
     const warning = `${guest} does not get its handle ${handle}, because ${holder?.name} has that now.`;
     return holder === undefined || isNew ? edited : { ...edited, warning };
   }
+  if (edit.kind === "rename") return renameGuest(guest, edit, draft);
+  if (edit.kind === "bring-up")
+    return draft.edit(edit.name ?? guest, (editor) => editor.setAttribute("environment_state", edit.state ?? "create"));
   if (edit.kind === "move-disks" && edit.isOptional)
     return applyEdit(guest, { ...edit, isOptional: false }, draft, config).catch((error: unknown) => {
       if (!(error instanceof AgentError && error.code === "REFUSED")) throw error;
@@ -142,7 +166,7 @@ function statedMoves({ disks, dropped = [] }: GuestEdit & { kind: "move-disks" }
 }
 
 function editPromise(
-  edit: Exclude<GuestEdit, { kind: "new" | "clone" | "restore" }>,
+  edit: Exclude<GuestEdit, { kind: "new" | "clone" | "restore" | "rename" | "bring-up" }>,
   editor: PromiseEditor,
   promise: GuestPromise,
 ): void {
@@ -178,9 +202,6 @@ function editPromise(
           promise,
         );
       });
-      break;
-    case "bring-up":
-      editor.setAttribute("environment_state", "create");
       break;
     case "retire":
       if (isManagedType(promise.type))

@@ -12,6 +12,8 @@ export interface EditedPolicy {
   readonly names: readonly string[];
   /** Whether the edit adds these promises. */
   readonly adds?: true;
+  /** The one of `names` that the edit removes nevertheless. */
+  readonly removes?: string;
   readonly warning?: string;
 }
 

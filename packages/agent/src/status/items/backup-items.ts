@@ -11,6 +11,9 @@ export interface BackupItem {
   /** `unverified`: its digests have not been compared since it was written. */
   readonly state: "verified" | "unverified" | "damaged";
   readonly problem: string | null;
+  readonly guest_id: string | null;
+  /** Release 0.5.0 has made it, and nothing shows for which guest. It never expires, and is restored only by its name. */
+  readonly in_doubt: boolean;
   /** False if the guest was deleted, or another one has its name now. */
   readonly of_present_guest: boolean;
   /** The present name of the guest, if it has been renamed since. */
@@ -21,6 +24,7 @@ export interface BackupItem {
 
 export interface CoverageItem {
   readonly guest: string;
+  readonly id: string | null;
   /** Why the guest gets no scheduled backups. */
   readonly excluded: string | null;
 }
@@ -45,4 +49,16 @@ export interface BackupStatus {
   readonly problems: readonly Readonly<Record<"host" | "reason", string>>[];
   /** The hosts on which other users than root can read the backups, unless the set-up has accepted that. */
   readonly exposed_on: readonly string[];
+}
+
+export interface FormerGuestItem {
+  /** Its last name. */
+  readonly name: string;
+  readonly id: string;
+  /** The host on which it last ran. */
+  readonly host: string | null;
+  readonly kept_disks: readonly string[];
+  /** Null if the backup storage cannot be read. */
+  readonly backups: number | null;
+  readonly last_backup_at: string | null;
 }

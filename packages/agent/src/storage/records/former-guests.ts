@@ -4,6 +4,7 @@
  */
 
 import { type GuestId, versionHost } from "@berth/claims";
+import { sourceAt } from "@berth/records/disks";
 import { formerGuest } from "@berth/records/former-disks";
 import { disksOf } from "@berth/records/written-disks";
 import { reasonOf } from "@berth/runtime/agent-error";
@@ -108,7 +109,7 @@ export class FormerGuests implements Service {
 
   /** Returns no records while a member is unreachable, since that member may still need one. */
   #unused(candidates: readonly StoredRecord[]): readonly StoredRecord[] {
-    const { home, network, policy, domains, ownership } = this.#deps;
+    const { home, network, policy, domains, ownership, records } = this.#deps;
     const isFleetReachable = network
       .members()
       .every(({ member, state }) => state === "up" || member.role === "observer");
@@ -120,7 +121,12 @@ export class FormerGuests implements Service {
       domains.byName.has(guest) ||
       reported.has(guest) ||
       ownership.guest(guest) !== undefined;
-    return candidates.filter(({ guest }) => !isKnown(guest));
+    // While a former name has an outdated copy of the record, only this one shows that the guest was deleted.
+    const hasOlderCopy = ({ guest, uuid, extension }: StoredRecord) =>
+      records.withUuid(uuid).some((other) => other.guest !== guest && extension?.formerNames?.includes(other.guest));
+    return candidates.filter(
+      (record) => !isKnown(record.guest) && !(record.disks.length === 0 && hasOlderCopy(record)),
+    );
   }
 
   /** Even an older copy of a disk or of firmware state counts as data. A witness never has any. */
@@ -141,13 +147,20 @@ export class FormerGuests implements Service {
 }
 
 /** Returns the storage that the guest last wrote, and the disks that its definition or promise would start it from. */
-function storageOf({ disks, firmware, xml, policy }: StoredRecord) {
+function storageOf({ disks, firmware, xml, policy, extension }: StoredRecord) {
+  const displaced = extension?.displaced?.flatMap((each) => each.disks) ?? [];
   const named = [xml, policy?.stated ?? ""].flatMap((text) => (text.includes("<disk") ? disksOf(text) : []));
   return [
     ...disks.map(({ source, shared }) => ({ source, shared })),
     ...firmware.map(({ path, shared }) => ({ source: { type: "file", place: path, servers: [] }, shared })),
+    ...displaced.map((place) => ({ source: displacedSource(place), shared: false })),
     ...named.map(({ source }) => ({ source, shared: false })),
   ];
+}
+
+/** A disk that is no file cannot be inspected without its definition, and so counts as present. */
+function displacedSource(place: string) {
+  return place.startsWith("/") ? sourceAt(place) : { type: "network", place, servers: [] };
 }
 
 function goneSince<Key>(before: ReadonlyMap<Key, number>, gone: readonly Key[], nowMs: number): Map<Key, number> {

@@ -15,8 +15,13 @@ export function hostPolicyPorts({ policy, domains }: Pick<HostContext, "policy" 
   const defined = indexBy<ObservedDomain>(({ uuid }) => uuid);
   return {
     promisedUuid,
-    promisedDisks(record: StateRecord) {
-      const promise = policy.promises.get(record.guest);
+    promisedId(guest: GuestId) {
+      const promise = policy.promises.get(guest);
+      return promise && promisedDefinition(promise).id;
+    },
+    definedUuid: (guest: GuestId) => domains.byName.get(guest)?.uuid,
+    promisedDisks(guest: GuestId, record: StateRecord) {
+      const promise = policy.promises.get(guest);
       return promise && promisedDisks(promise, record);
     },
     wantedState(guest: GuestId) {

@@ -1,3 +1,4 @@
+import { basename } from "node:path";
 import type { GuestPromise } from "@berth/model";
 import { compareGuest, defaultPlannerSettings, statedTags, statedText, volumePath } from "@berth/planner";
 import type { PromisedDisks } from "@berth/records/ports";
@@ -8,16 +9,20 @@ import { disksOf } from "@berth/records/written-disks";
 export function promisedDisks(promise: GuestPromise, { uuid, xml, policy }: StateRecord): PromisedDisks {
   const applied = policy && { applied: xml, ...policy };
   const texts = { inactive: xml, active: undefined, redacted: false, applied, reading: undefined };
-  const compared = promise.action.policy === "fix" ? compareGuest(promise, { uuid }, texts, undefined) : undefined;
+  const built = volumePath(promise, defaultPlannerSettings);
   return {
-    now: { ...statedDisks(statedText(promise)), isBuilt: volumePath(promise, defaultPlannerSettings) !== undefined },
+    now: { places: statedDisks(statedText(promise)).places, builtFile: built && basename(built) },
     before: policy && statedDisks(policy.stated),
-    planned: disksOf((compared?.ok && compared.mergedXml) || xml).map(({ source }) => source.place),
+    // Only a few callers need the planner's comparison, which is slow.
+    get planned() {
+      const compared = promise.action.policy === "fix" ? compareGuest(promise, { uuid }, texts, undefined) : undefined;
+      return disksOf((compared?.ok && compared.mergedXml) || xml).map(({ source }) => source.place);
+    },
   };
 }
 
 /** The applied text omits `env_disk`, so a first disk that no tag names counts as built. */
-function statedDisks(stated: string): PromisedDisks["now"] {
+function statedDisks(stated: string): NonNullable<PromisedDisks["before"]> {
   const tags = statedTags(stated);
   const disks = disksOf(tags === undefined ? stated : `<domain><devices>${tags.join("")}</devices></domain>`);
   return {

@@ -21,6 +21,9 @@ const base = identified.extend({
 });
 const displaced = z.object({
   id: text.exactOptional(),
+  version: z.object({ epoch: z.int(), serial: z.int() }).exactOptional(),
+  isShared: flag,
+  wasUsed: flag,
   uuid: text,
   host: text,
   disks: texts,
@@ -39,6 +42,9 @@ const size = z.object({
 const extensionSchema: z.ZodType<RecordExtension & { readonly sizesOf?: string }> = z.looseObject({
   id: text.exactOptional(),
   wasRemoved: flag,
+  wasRewritten: flag,
+  deletedId: text.exactOptional(),
+  isReturning: flag,
   mounts: z.record(text, text).exactOptional(),
   bases: z.array(base).exactOptional(),
   sizes: z.record(text, size).exactOptional(),

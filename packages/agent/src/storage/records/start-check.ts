@@ -20,7 +20,7 @@ import { sharedImages } from "./switch-watches.ts";
 interface Dependencies
   extends Pick<HostContext, "agent" | "config" | "domains" | "network" | "events" | "eventLog">,
     DiskDependencies,
-    Pick<StartCheckPorts, "records" | "recordExchange" | "localStates" | "renames"> {
+    Pick<StartCheckPorts, "records" | "recordExchange" | "localStates"> {
   readonly ownership: Pick<HostContext["ownership"], "guest">;
   readonly rebuild: { readonly checkPorts: RebuildCheckPorts };
 }
@@ -37,7 +37,6 @@ export function hostStartCheck(dependencies: Dependencies): RebuildCheck {
     recordExchange,
     log: (entry) => eventLog.write(entry),
     localStates,
-    renames: dependencies.renames,
     reachablePeers: () => network.liveness().flatMap(({ member, state }) => (state === "up" ? [member.hostId] : [])),
     statedXml: (guest) => policy.promises.get(guest)?.resources.spec?.xml,
     isDisposable(guest) {

@@ -1,12 +1,13 @@
-import { mkdirSync, readdirSync } from "node:fs";
-import { rm, writeFile } from "node:fs/promises";
+import { existsSync, mkdirSync, readdirSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { unescape as unescapeName } from "node:querystring";
 import type { GuestId } from "@berth/claims";
 import { definitionsPath } from "@berth/fleet/store/definitions-path";
 import { RecordStore, type StoreEntry } from "@berth/records/record-store";
-import type { RecordedFirmware, StoredRecord } from "@berth/records/state-record";
+import { idOf, type RecordedFirmware, type StoredRecord } from "@berth/records/state-record";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { writeFileAtomicallyAsync } from "@berth/runtime/state/atomic-file";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
@@ -30,6 +31,7 @@ interface KeptFirmware {
 }
 
 const firmwareSuffix = ".firmware";
+const displacedFile = "record.json";
 
 /** The fields that earlier releases did not write. */
 const olderDefaults = { serial: 0, host: "", disks: [], firmware: [] };
@@ -41,8 +43,6 @@ export class StateRecordStore {
   readonly #directory: string;
   readonly #files: RecordFiles;
   readonly #stateDir: string;
-  /** The written records of guests that have disks. Another guest of that name must not just overwrite one. */
-  readonly #withDisks = new Map<GuestId, StoredRecord>();
 
   /** @throws AgentError STATE_FILE_UNAVAILABLE if the directory cannot be used */
   constructor(options: { readonly stateDir: string }) {
@@ -51,13 +51,13 @@ export class StateRecordStore {
     const { stored, damaged } = this.#load();
     this.damaged = damaged;
     this.#stateDir = options.stateDir;
-    for (const record of stored) this.#noteWritten(record);
     this.machine = new RecordStore(
       {
         write: (record) => taskOf(() => this.#write(record)),
         remove: (guests) => taskOf(() => this.#remove(guests)),
       },
       stored,
+      this.#loadDisplaced(),
     );
   }
 
@@ -72,6 +72,22 @@ export class StateRecordStore {
 
   earlierFirmware(guest: GuestId): readonly RecordedFirmware[] {
     return this.machine.earlierFirmware(guest);
+  }
+
+  withUuid(uuid: string): readonly StoredRecord[] {
+    return this.machine.withUuid(uuid);
+  }
+
+  formerlyNamed(name: GuestId): readonly StoredRecord[] {
+    return this.machine.formerlyNamed(name);
+  }
+
+  withFirmwareAt(path: string): readonly StoredRecord[] {
+    return this.machine.withFirmwareAt(path);
+  }
+
+  get displaced(): readonly StoredRecord[] {
+    return this.machine.displaced;
   }
 
   isDiskOfAnother(path: string, guest: GuestId): boolean {
@@ -97,38 +113,42 @@ export class StateRecordStore {
 
   async #remove(guests: readonly GuestId[]): Promise<void> {
     await this.#files.remove(guests.flatMap((guest) => [this.#fileOf(guest) + firmwareSuffix, this.#fileOf(guest)]));
-    for (const guest of guests) this.#withDisks.delete(guest);
   }
 
-  async #write({ earlierFirmware, ...record }: StoreEntry): Promise<void> {
+  async #write({ earlierFirmware, displaced = [], ...record }: StoreEntry): Promise<void> {
     const file = this.#fileOf(record.guest);
-    const former = this.#withDisks.get(record.guest);
-    if (former !== undefined && former.uuid !== record.uuid) await this.#saveCopy(former);
+    for (const former of displaced) await this.#saveCopy(former);
     if (earlierFirmware !== undefined) {
       const kept: KeptFirmware = { version: 1, uuid: record.uuid, firmware: earlierFirmware };
       await this.#replace(file + firmwareSuffix, kept);
     }
     await this.#replace(file, encodeRecord(record));
-    this.#noteWritten(record);
     if (earlierFirmware === undefined && record.firmware.length > 0) await rm(file + firmwareSuffix, { force: true });
-  }
-
-  #noteWritten(record: StoredRecord): void {
-    if (record.disks.length > 0) this.#withDisks.set(record.guest, record);
-    else this.#withDisks.delete(record.guest);
   }
 
   async #saveCopy(record: StoredRecord): Promise<void> {
     try {
-      const directory = await saveCopies(this.#stateDir, record.uuid, [["recorded domain", record.xml]]);
-      await writeFile(join(directory, "record.json"), JSON.stringify({ version: 1, record }), {
+      const directory = await saveCopies(this.#stateDir, idOf(record), [["recorded domain", record.xml]]);
+      await writeFileAtomicallyAsync(join(directory, displacedFile), JSON.stringify({ version: 1, record }), {
         mode: 0o600,
-        flush: true,
       });
     } catch (cause) {
       const message = `the record of an earlier guest named ${record.guest} cannot be saved: ${reasonOf(cause)}`;
       throw new AgentError("STATE_FILE_UNAVAILABLE", message, { cause });
     }
+  }
+
+  /** Release 0.5.0 has named these directories after the UUID. Other hosts have copies of a file that is damaged here. */
+  #loadDisplaced(): readonly StoredRecord[] {
+    const directory = join(this.#stateDir, "replaced");
+    return (existsSync(directory) ? readdirSync(directory) : []).flatMap((name) => {
+      try {
+        const { version, record } = JSON.parse(readUtf8(join(directory, name, displacedFile), "state"));
+        return version === 1 && Array.isArray(record.disks) ? (record as StoredRecord) : [];
+      } catch {
+        return [];
+      }
+    });
   }
 
   #replace(file: string, content: StoredRecord | KeptFirmware): Promise<void> {

@@ -79,8 +79,7 @@ export class StateRecorder implements Service {
           const jobs = (await hypervisors.of(guest)).histories?.jobs(guest);
           return this.aboutToCommit.has(guest) ? { backupFiles: [], ...jobs, isCommitting: true } : jobs;
         }),
-      isRenamed: (guest) =>
-        dependencies.recordExchange.machine.renames.successorOf(dependencies.records.get(guest)) !== undefined,
+      isRenamed: (guest) => dependencies.recordExchange.machine.renames.hasMoved(guest),
       watch: watchPaths,
       switches: {
         isInOwnJob: (guest) => switchWatches.isInOwnJob(guest),

@@ -1,0 +1,76 @@
+/**
+ * A name has one record, so a new guest displaces that of an earlier guest whose disks remain. Each host keeps its copy
+ * of the earlier record aside. The new record has a summary, so that every host knows of that guest and its last version.
+ */
+import { type HostId, versionHost } from "@berth/claims";
+import type { FoundDisk } from "../disks.ts";
+import { knownPlaces } from "../former-disks.ts";
+import type { DiskPorts } from "../ports.ts";
+import { type DisplacedGuest, rememberedMax } from "../record-extension.ts";
+import { idOf, type StateRecord, storageOf } from "../state-record.ts";
+import type { Task } from "../task.ts";
+import { displacedId } from "./known-guests.ts";
+
+type InspectionPorts = Pick<DiskPorts, "inspectDisks"> & { readonly self: HostId };
+type Successor = Pick<StateRecord, "uuid" | "disks" | "firmware" | "extension">;
+
+/** Returns the displaced guests for the record that follows `last`. */
+export function displacedBy(next: Successor, last: StateRecord | undefined): readonly DisplacedGuest[] {
+  // Local firmware state returns from the earlier record, whoever has used its path.
+  const used = [...placesOf(next), ...next.firmware.flatMap(({ path, shared }) => (shared ? path : []))];
+  const isUsed = (path: string) => used.includes(path);
+  // A copy of a deleted guest's record may remain under its former name, and must not count as its last.
+  const isWorthKeeping = (record: StateRecord) =>
+    !placesOf(record).every(isUsed) || record.extension?.formerNames !== undefined;
+  const added = last !== undefined && idOf(last) !== idOf(next) && isWorthKeeping(last) ? [summaryOf(last)] : [];
+  return [...(last?.extension?.displaced ?? []), ...added]
+    .filter((each) => displacedId(each) !== idOf(next))
+    .map((each) => ([...each.disks, ...each.firmware].some(isUsed) ? { ...each, wasUsed: true as const } : each))
+    .filter((_, index, { length }) => index === 0 || index > length - rememberedMax);
+}
+
+/** Whether a later guest has written to a file of the displaced one. */
+export function wasUsed(summary: DisplacedGuest): boolean {
+  return summary.wasUsed ?? (summary.version === undefined && summary.intactOn === "no host");
+}
+
+function summaryOf(record: StateRecord): DisplacedGuest {
+  const { uuid, epoch, serial, host, firmware } = record;
+  const disks = placesOf(record);
+  return {
+    id: idOf(record),
+    uuid,
+    host,
+    version: { epoch, serial },
+    disks,
+    earlierDisks: knownPlaces(record).filter((place) => !disks.includes(place)),
+    hasStatedDisks: record.policy?.stated.includes("<disk") === true,
+    firmware: firmware.map(({ path }) => path),
+    intactOn: "no host",
+    ...(storageOf(record).every(({ shared }) => shared) && { isShared: true }),
+  };
+}
+
+function placesOf({ disks }: Successor): readonly string[] {
+  return disks.map(({ source }) => source.place);
+}
+
+/** Marks the displaced guests as deleted whose image files this host finds to be gone. */
+export function* remainingDisplaced(
+  ports: InspectionPorts,
+  { extension }: StateRecord,
+): Task<readonly DisplacedGuest[]> {
+  const remaining: DisplacedGuest[] = [];
+  for (const each of extension?.displaced ?? []) {
+    const areFiles = each.disks.every((place) => place.startsWith("/") && !place.startsWith("/dev/"));
+    const sources = each.disks.map((place) => ({ type: "file", place, servers: [] }));
+    const isLocalHere = !each.isShared && each.intactOn !== "any host" && each.host === versionHost(ports.self);
+    const isGone = ({ status, shared }: FoundDisk) => status.is === "missing" && (shared || isLocalHere);
+    remaining.push(areFiles && (yield* ports.inspectDisks(sources)).every(isGone) ? asDeleted(each) : each);
+  }
+  return remaining;
+}
+
+export function asDeleted(summary: DisplacedGuest): DisplacedGuest {
+  return { ...summary, disks: [], earlierDisks: [], firmware: [] };
+}
