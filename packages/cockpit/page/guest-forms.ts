@@ -129,6 +129,12 @@ export async function cloneGuest(guest: string): Promise<void> {
   ]);
 }
 
+export function renameGuest(guest: string): void {
+  confirmCommand(`Rename ${guest}`, ({ name = "" }) => job("rename", ["rename"], guest, name), [
+    { name: "name", label: "New name", required: true },
+  ]);
+}
+
 export function deleteGuest(guest: string): void {
   confirmCommand(`Delete ${guest}`, () => job("delete", ["delete"], guest), [
     { name: "--disks", label: "Delete its disks", type: "checkbox" },

@@ -13,6 +13,7 @@ import {
   createGuest,
   deleteGuest,
   detachDevice,
+  renameGuest,
 } from "./guest-forms.ts";
 
 const retryMs = 3_000;
@@ -28,6 +29,7 @@ const jobActions: Readonly<Record<string, readonly [kind: string, open: (name: s
   Detach: ["detach", detachDevice],
   "Bring up": ["set", bringUp],
   Clone: ["clone", cloneGuest],
+  Rename: ["rename", renameGuest],
   Delete: ["delete", deleteGuest],
   Snapshots: ["create-snapshot", showSnapshots],
   Backups: ["back-up", showBackups],

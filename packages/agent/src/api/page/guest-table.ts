@@ -131,6 +131,7 @@ export function guestActions(copy: GuestItem, { status }: PageFacts): readonly (
     runs && hasDestination && "Migrate",
     ...consoles,
     ...(isLocal && copy.state !== "unknown" ? ["Snapshots", "Change", "Attach", "Detach", "Clone", "Delete"] : []),
+    isLocal && copy.state === "off" && (copy.stopped !== undefined || copy.promised === "down") && "Rename",
     isLocal && status.backups !== undefined && "Backups",
   ];
 }

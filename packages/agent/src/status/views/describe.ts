@@ -1,6 +1,7 @@
 import { decodeHostAdvert } from "@berth/claims";
 import { stoppedOf } from "@berth/fleet/membership/stops";
 import { type EnvironmentPromise, formatPosition } from "@berth/model";
+import { idOf } from "@berth/records/state-record";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ClaimItem, EventItem, GuestItem, ReplicationItem } from "../items/status-items.ts";
 import { explainGuest } from "./explain-guest.ts";
@@ -52,8 +53,10 @@ function describeGuest(name: string, snapshot: AgentSnapshot, events: readonly E
   const waiting = changesElsewhere(snapshot).get(name);
   const stopped = stoppedOf(snapshot, name);
   const replication = replicationItems(snapshot).filter(({ guest }) => guest === name);
+  const record = snapshot.recordOf?.(name);
   return {
     name,
+    id: record === undefined ? null : idOf(record),
     explanation: explainGuest(snapshot, name)?.conclusion ?? null,
     addresses: [...new Set(copies.flatMap(({ addresses = [] }) => addresses))],
     copies: copies.map(copyJson),
