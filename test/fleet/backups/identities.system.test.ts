@@ -54,6 +54,7 @@ test("a renamed guest keeps its disks, snapshots, backups and addresses, and sta
   await backups.berth("stop app --yes");
   expect(await backups.refusal("rename app db")).toContain("already has a guest named db");
   await backups.berth("rename app crm");
+  await expect.poll(async () => (await backups.site.locate("app")).state, soon).toBe("undefined");
   expect(await backups.berth("explain crm")).toContain("stopped");
   expect(await backups.berth("snapshot list crm")).toContain("first");
   expect(await ownBackups("crm")).toHaveLength(1);
@@ -139,4 +140,20 @@ test("an earlier guest returns on its kept disks beside the present one, or is d
   await backups.berth(`restore app --id ${first?.id} --as old-app --yes`);
   await backups.runs("old-app");
   await backups.runs("app");
+});
+
+test("a rename ends on another host if the guest's own loses its power meanwhile", async () => {
+  const { site } = backups;
+  await site.write("db", 0, 7, 0);
+  const { host = site.owner } = await site.locate("db");
+  await backups.berth("stop db --yes");
+  const trace = site.gate.trace("db", { index: 2, step: "take-name", moment: "before", count: 1 });
+  const renamed = backups.berth("rename db sql");
+  await expect.poll(() => trace.isHeld, soon).toBe(true);
+  await host.powerCut();
+  trace.runTo(undefined);
+  await renamed;
+  await backups.berth("start sql");
+  await backups.runs("sql");
+  expect(await backups.blocksOf("sql")).toEqual(["7 0 0"]);
 });

@@ -6,7 +6,7 @@ import { expect, vi } from "vitest";
 import { osXml } from "../../differential/guest.ts";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
 import type { Command } from "../jobs/commands.ts";
-import { blockBytes, Site } from "../jobs/site.ts";
+import { blockBytes, Site, type SiteOptions } from "../jobs/site.ts";
 
 export const directory = `${nasPath}/backup`;
 export const soon = { timeout: 90_000, interval: 200 };
@@ -20,12 +20,15 @@ export class BackupSite {
     this.keyFile = site.keyFile;
   }
 
-  static async start(guests: Readonly<Record<string, Pick<Command, "disks" | "firmware">>>): Promise<BackupSite> {
+  static async start(
+    guests: Readonly<Record<string, Pick<Command, "disks" | "firmware">>>,
+    options: SiteOptions = {},
+  ): Promise<BackupSite> {
     const subjects = Object.entries(guests).map(([guest, parts]) => ({
       guest,
       command: { name: guest, line: "", achieves: {}, ...parts },
     }));
-    return new BackupSite(await Site.start(subjects, {}));
+    return new BackupSite(await Site.start(subjects, options));
   }
 
   /** The signer runs no guest, so each command also crosses hosts. */

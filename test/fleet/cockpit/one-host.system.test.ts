@@ -64,6 +64,18 @@ it("stops a guest after a dry run, in the name of the user", async () => {
   expect(run("berth audit")).toMatch(/root1.*stop web1/);
 });
 
+it("renames a stopped guest", async () => {
+  for (const [from, to] of [
+    ["web1", "www"],
+    ["www", "web1"],
+  ] as const) {
+    await fill("Rename", { name: to });
+    await proceed(new RegExp(`${from} is renamed to ${to}`));
+    expect(run("virsh list --all --name").split("\n")).toContain(to);
+    await click("#guests tbody a", to);
+  }
+});
+
 it("a job outlasts a reload", async () => {
   const job = gate.trace("web1", { index: 0, step: "clone", moment: "before", count: 1 });
   await fill("Clone", { clone: "web2" });

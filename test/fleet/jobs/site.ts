@@ -21,6 +21,8 @@ export interface Subject {
 }
 
 export interface SiteOptions {
+  /** The hosts begin with the release in this directory. */
+  readonly checkout?: string;
   /** @default "standard" */
   readonly profile?: ProfileName;
   /** Puts the storage on a small file system, which a host loses if it reboots. */
@@ -56,7 +58,7 @@ export class Site {
 
   /** Resolves once every guest runs on h2 and has its history. */
   static async start(subjects: readonly Subject[], options: SiteOptions): Promise<Site> {
-    const { profile = "standard", isSmall, isPinned } = options;
+    const { profile = "standard", isSmall, isPinned, checkout } = options;
     const existing = subjects.filter(({ command }) => command.disks.length > 0);
     let mounted: string | undefined;
     const fleet = await Fleet.start({
@@ -67,6 +69,7 @@ export class Site {
         edit: () => guestXml(subject),
       })),
       config: [`volume_dir: ${nasPath}`, "sign_for_members: true"],
+      ...(checkout !== undefined && { checkout }),
       nas: {},
       berth: false,
       prepare([first]) {

@@ -71,6 +71,7 @@ import { DiskAccess } from "../storage/disk-access.ts";
 import { DiskFencing } from "../storage/fencing/disk-fencing.ts";
 import { PinnedWrites } from "../storage/fencing/pinned-writes.ts";
 import { FormerGuests } from "../storage/records/former-guests.ts";
+import { FormerNames } from "../storage/records/former-names.ts";
 import { GuestMetadata } from "../storage/records/guest-metadata.ts";
 import { LocalStateService } from "../storage/records/local-state-service.ts";
 import { RebuildService } from "../storage/records/rebuild-service.ts";
@@ -132,6 +133,8 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   subscribe(services);
   subscribeRecords(services);
   subscribeEndings(services);
+  const formerNames = new FormerNames(services);
+  services.events.on("record-changed", (guest) => formerNames.check(guest));
   services.events.on("settings-changed", () => {
     services.notifier.onSettingsChanged();
     services.policyService.submitSoon();
@@ -161,6 +164,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     backupScheduler,
     backupScheduler.replicated,
     hostBackups,
+    formerNames,
     services.readinessService,
     services.localStates,
     services.switchWatches,

@@ -10,7 +10,6 @@ import {
 } from "@berth/domain-xml";
 import { withFollowedPolicy } from "@berth/host-policy/rollout/followed-policy";
 import { fingerprintOf, isSameDisk, sourceAt } from "@berth/records/disks";
-import { idOf } from "@berth/records/state-record";
 import { AgentError, conditionOf, reasonOf } from "@berth/runtime/agent-error";
 import { backingChain, type DiskSource, diskHost } from "@berth/storage";
 import { writtenPaths } from "../../converge/new-guest-policy.ts";
@@ -114,8 +113,8 @@ async function definedUses({ domains, hypervisors }: TaskDependencies): Promise<
 }
 
 /** A record under a former name of the excepted guest has its id. A displaced guest may return to its disks. */
-function recordedUses({ records, startCheck }: TaskDependencies, except: GuestId | undefined): readonly Use[] {
-  const [own, ownId = own && idOf(own)] = [startCheck.recordOf(except ?? ""), except?.split("/")[1]];
+function recordedUses({ records, startCheck, backups }: TaskDependencies, except = ""): readonly Use[] {
+  const ownId = backups.formerGuest(except)?.id ?? backups.idOf(except);
   const known = records.guests.flatMap((name) => startCheck.guestsNamed(name).filter((each) => each.name === name));
   return known.flatMap(({ id, name, state, record, disks }) => {
     const guest = state === "displaced" ? `an earlier guest named ${name}` : name;
