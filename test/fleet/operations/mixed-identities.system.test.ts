@@ -43,6 +43,7 @@ test("while a member runs the latest release, no id is written into policy, and 
 
 test("its backups are assigned once, and one in doubt is restored only by its name", async () => {
   await upgrade("h3");
+  await backups.berth(`backup setup ${directory}`);
   expect([await owners("db"), await owners("blog"), await owners("moved")]).toEqual([["own"], ["former"], ["doubt"]]);
   const stored = () => backups.site.sh(`ls ${directory}/*/*/owners.json | wc -l`);
   await expect.poll(stored, soon).toMatch(/^3\s*$/);
