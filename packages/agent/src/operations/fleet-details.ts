@@ -1,9 +1,9 @@
 import { type GuestId, type HostId, versionHost } from "@berth/claims";
 import { parseXml, volumeNameIn } from "@berth/domain-xml";
 import { settledDisks } from "@berth/planner";
+import type { StartCheck } from "@berth/records/start/start-check";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
-import type { TaskDependencies } from "../commands/shared/task-context.ts";
 import type { Caller } from "../core/rpc.ts";
 import type { GuestDetails, guestCalls } from "../guests/guest-calls.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
@@ -14,7 +14,7 @@ import type { StateRecordStore } from "../storage/records/state-record-store.ts"
 interface DetailsDependencies {
   readonly rpc: Caller<typeof guestCalls>;
   readonly records: Pick<StateRecordStore, "get" | "guests">;
-  readonly startCheck: TaskDependencies["startCheck"];
+  readonly startCheck: Pick<StartCheck, "recordOf">;
 }
 
 /** `host` runs the guest, ran it last, or has it before its first run. `unknown` says why there are no details. */
