@@ -9,7 +9,7 @@ import type { DiskPorts } from "../ports.ts";
 import { type DisplacedGuest, rememberedMax } from "../record-extension.ts";
 import { idOf, type StateRecord, storageOf } from "../state-record.ts";
 import type { Task } from "../task.ts";
-import { displacedId } from "./known-guests.ts";
+import { displacedOf } from "./known-guests.ts";
 
 type InspectionPorts = Pick<DiskPorts, "inspectDisks"> & { readonly self: HostId };
 type Successor = Pick<StateRecord, "uuid" | "disks" | "firmware" | "extension">;
@@ -19,12 +19,15 @@ export function displacedBy(next: Successor, last: StateRecord | undefined): rea
   // Local firmware state returns from the earlier record, whoever has used its path.
   const used = [...placesOf(next), ...next.firmware.flatMap(({ path, shared }) => (shared ? path : []))];
   const isUsed = (path: string) => used.includes(path);
+  // A successor that starts from the same disks is that guest with another UUID.
+  const continuesOn = (places: readonly string[]) =>
+    places.length === 0 || (places.every(isUsed) && places[0] === placesOf(next)[0]);
   // A copy of a deleted guest's record may remain under its former name, and must not count as its last.
   const isWorthKeeping = (record: StateRecord) =>
-    !placesOf(record).every(isUsed) || record.extension?.formerNames !== undefined;
+    !continuesOn(placesOf(record)) || record.extension?.formerNames !== undefined;
   const added = last !== undefined && idOf(last) !== idOf(next) && isWorthKeeping(last) ? [summaryOf(last)] : [];
-  return [...(last?.extension?.displaced ?? []), ...added]
-    .filter((each) => displacedId(each) !== idOf(next))
+  return [...(last === undefined ? [] : displacedOf(last)), ...added]
+    .filter(({ id }) => id !== idOf(next))
     .map((each) => ([...each.disks, ...each.firmware].some(isUsed) ? { ...each, wasUsed: true as const } : each))
     .filter((_, index, { length }) => index === 0 || index > length - rememberedMax);
 }
@@ -56,12 +59,9 @@ function placesOf({ disks }: Successor): readonly string[] {
 }
 
 /** Marks the displaced guests as deleted whose image files this host finds to be gone. */
-export function* remainingDisplaced(
-  ports: InspectionPorts,
-  { extension }: StateRecord,
-): Task<readonly DisplacedGuest[]> {
+export function* remainingDisplaced(ports: InspectionPorts, record: StateRecord): Task<readonly DisplacedGuest[]> {
   const remaining: DisplacedGuest[] = [];
-  for (const each of extension?.displaced ?? []) {
+  for (const each of displacedOf(record)) {
     const areFiles = each.disks.every((place) => place.startsWith("/") && !place.startsWith("/dev/"));
     const sources = each.disks.map((place) => ({ type: "file", place, servers: [] }));
     const isLocalHere = !each.isShared && each.intactOn !== "any host" && each.host === versionHost(ports.self);

@@ -9,6 +9,8 @@ import type { RecordStore } from "../record-store.ts";
 import { isSameValue } from "../same-value.ts";
 import { idOf, type StateRecord, type StoredRecord } from "../state-record.ts";
 
+type Summary = DisplacedGuest & { readonly id: string };
+
 export interface KnownPorts {
   readonly self: string;
   readonly records: Pick<RecordStore, "get" | "withUuid" | "formerlyNamed" | "displaced">;
@@ -47,13 +49,22 @@ export function placesOf({ summary, record }: KnownGuest): readonly string[] {
   return summary ? [...summary.disks, ...summary.earlierDisks] : knownPlaces(record as StateRecord);
 }
 
-/** Release 0.5.0 has stored no id of a displaced guest. */
-export function displacedId({ id, uuid }: DisplacedGuest): string {
-  return id ?? `${uuid}.0`;
+/**
+ * Returns the guests that a record has displaced, the first one first. Release 0.5.0 has stored no ids, and the derived
+ * one can go only to the last guest with a UUID.
+ */
+export function displacedOf(record: StateRecord): readonly Summary[] {
+  return (record.extension?.displaced ?? []).map((summary, index, all) => {
+    const isLast = ![record, ...all.slice(index + 1)].some(({ uuid }) => uuid === summary.uuid);
+    return { id: `${summary.uuid}.${isLast ? "0" : `d${index}`}`, ...summary };
+  });
 }
 
 function latest(ports: KnownPorts, guest: KnownGuest): KnownGuest {
-  return guestsOfUuid(ports, guest.uuid).find(({ id }) => id === guest.id) ?? guest;
+  const newest = guestsOfUuid(ports, guest.uuid).find(({ id }) => id === guest.id) as KnownGuest;
+  // Early releases have noted no renames, and have begun the versions anew with each.
+  const areComparable = [guest, newest].some(({ summary, record }) => summary ?? record?.extension?.formerNames);
+  return areComparable ? newest : guest;
 }
 
 /** The copy of a record under a new name has the version of its original. */
@@ -63,7 +74,7 @@ function newestFirst(a: KnownGuest, b: KnownGuest): number {
 }
 
 function appearancesIn(ports: KnownPorts, record: StoredRecord): readonly KnownGuest[] {
-  const displaced = (record.extension?.displaced ?? []).map((summary) => ofSummary(ports, record.guest, summary));
+  const displaced = displacedOf(record).map((summary) => ofSummary(ports, record.guest, summary));
   return [ofRecord(record), ...displaced.toReversed()];
 }
 
@@ -75,9 +86,9 @@ function ofRecord(record: StoredRecord): KnownGuest {
   return { id: idOf(record), uuid, name, epoch, serial, host, state, disks, record };
 }
 
-function ofSummary(ports: KnownPorts, name: GuestId, summary: DisplacedGuest): KnownGuest {
-  const { uuid, host, disks, version } = summary;
-  const known = { id: displacedId(summary), uuid, name, epoch: 0, serial: 0, ...version, host, disks, summary };
+function ofSummary(ports: KnownPorts, name: GuestId, summary: Summary): KnownGuest {
+  const { id, uuid, host, disks, version } = summary;
+  const known = { id, uuid, name, epoch: 0, serial: 0, ...version, host, disks, summary };
   const isLast = (record: StoredRecord) =>
     version === undefined
       ? host === versionHost(ports.self) && isSameValue(ofRecord(record).disks, disks)

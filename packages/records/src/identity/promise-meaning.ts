@@ -55,9 +55,13 @@ export function formerGuests(ports: MeaningPorts, names: readonly GuestId[]): re
     const meaning = ports.wantedState(name) === "removed" ? undefined : meaningOf(ports, name);
     return meaning?.is === "known" && meaning.guest.id === id;
   };
+  const namesOf = (uuid: string) => [
+    ...ports.records.withUuid(uuid).map(({ guest }) => guest),
+    ...ports.guestsWithUuid(uuid),
+  ];
   return names
     .flatMap((name) => guestsNamed(ports, name).filter((each) => each.name === name))
-    .filter((each) => ![each.name, ...ports.guestsWithUuid(each.uuid)].some((name) => isMeantBy(name, each)));
+    .filter((each) => !namesOf(each.uuid).some((name) => isMeantBy(name, each)));
 }
 
 /** Spares the usual guest, which is asked for very often, the search through all evidence. */
@@ -99,7 +103,7 @@ function byRenamedDomain(ports: MeaningPorts, name: GuestId): KnownGuest | undef
   return guestsOfUuid(ports, uuid).find((each) => {
     if (each.name === name || each.state === "deleted") return false;
     // Another host may still have the guest's domain under a name that it has left.
-    const isLeftover = each.record?.extension?.formerNames?.includes(name) ?? true;
+    const isLeftover = each.record === undefined || each.record.extension?.formerNames?.includes(name);
     return !isTaken(ports, name, each) || (!isLeftover && ports.wantedState(each.name) === "down");
   });
 }

@@ -297,12 +297,22 @@ export class HomeRecorder {
     if (inactive === undefined) return yield* this.#withoutDefinition(held, { off, detached }, deletedVolumes);
     const uuid = uuidIn(inactive);
     if (uuid !== held.uuid && uuid !== (ports.promisedUuid(guest) ?? uuid)) return extended(held, { off });
+    const isRedefined = uuid !== held.uuid && this.#statesNewUuid(guest);
     // The domain may be that of the name's next guest, which gets its record when it starts.
-    if (!isMeant && held.extension?.off !== "deleted") return extended(held, { off });
+    if (!isMeant && !isRedefined && held.extension?.off !== "deleted") return extended(held, { off });
     const history = yield* this.#deps.history.read(name);
     const jobs = yield* ports.runningJobs(guest);
     const { content } = yield* describe(ports, guest, { inactive, active: inactive, jobs }, { images: "at home" });
-    return extended(content, { ...history, off, detached });
+    return extended(content, { ...history, off: isRedefined ? "stopped" : off, detached });
+  }
+
+  /** Whether a guest that is kept off is promised with a UUID that no record has, as after an edit by an operator. */
+  #statesNewUuid(guest: GuestId): boolean {
+    const ports = this.#ports;
+    const isStated = ports.promisedUuid(guest) !== undefined && ports.promisedId(guest) === undefined;
+    return (
+      isStated && ports.wantedState(guest) !== "removed" && this.isOff(guest) && meaningOf(ports, guest).is === "new"
+    );
   }
 
   /** Reads the inactive definition. A renamed guest is defined under its former name until its next start. */
