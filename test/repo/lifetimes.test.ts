@@ -48,8 +48,7 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
   placement: `record:last-runs`,
   "state record": `
     context#heldRecords context#homes context#localGuests definitions readiness#held rebuild-keeper#guests
-    record-store#earlier record-store#failed record-store#records record-store#unwritten
-    state-record-store#withDisks`,
+    record-store#earlier record-store#failed record-store#records record-store#unwritten`,
   definition: `applied local-states#own promised-guests`,
   "claims and epochs": `
     collection#remains collection#replies context#all managed-pass#epochs merged-state#registers

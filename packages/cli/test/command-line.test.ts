@@ -56,7 +56,7 @@ describe("the command line", () => {
     ],
     [
       ["get", "guets"],
-      'berth get: <kind> is one of guests, hosts, networks, claims, promises, holds, moves, jobs, pools, not "guets"\n' +
+      'berth get: <kind> is one of guests, hosts, networks, claims, promises, holds, moves, jobs, pools, former-guests, not "guets"\n' +
         "  Did you mean guests?\n  See `berth get --help`.\n",
     ],
     [["fleet", "remove"], "berth fleet remove: missing required argument 'host'\n  See `berth fleet remove --help`.\n"],

@@ -41,7 +41,7 @@ describe("a guest's derived identity", () => {
 
   test("is added only where policy states none", () => {
     const devices = "<devices><interface/><interface><mac address='02:00:00:00:00:01'/></interface></devices>";
-    const text = writeXml(withGuestIdentity(domain(devices), "g", ""));
+    const text = writeXml(withGuestIdentity(domain(devices), { name: "g" }, ""));
     expect(text).toContain(`<uuid>${guestUuid("g", "")}</uuid>`);
     expect(text).toContain(`<mac address='${guestMac("g", 0, "")}'/>`);
     expect(text).toContain("<mac address='02:00:00:00:00:01'/>");

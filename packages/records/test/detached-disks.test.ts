@@ -5,7 +5,7 @@ import type { StateRecord } from "../src/state-record.ts";
 
 const disks = ["/vm/root", "/vm/data", "/vm/logs"].map((path) => ({ source: sourceAt(path) }));
 const record = { disks, extension: { detached: ["/vm/logs"] } } as unknown as StateRecord;
-const promise = (...places: string[]) => ({ now: { places, isBuilt: false }, before: undefined, planned: places });
+const promise = (...places: string[]) => ({ now: { places }, before: undefined, planned: places });
 
 test.each([
   ["a disk that the promise has lost is detached", promise("/vm/root", "/vm/logs"), ["/vm/data"]],

@@ -5,6 +5,7 @@ import { RecordExchange, type RecordNotice } from "../src/record-exchange.ts";
 import { RecordStore } from "../src/record-store.ts";
 import type { StoredRecord } from "../src/state-record.ts";
 import { run, sleep, type Task } from "../src/task.ts";
+import { plainPolicy } from "./identity/fixed-ports.ts";
 import { record, tpm, uuid } from "./start/fixtures.ts";
 import { virtualTime } from "./start/virtual-time.ts";
 
@@ -29,10 +30,10 @@ function exchangeOn(self: string, stored: readonly StoredRecord[] = []) {
   }
   const records = new RecordStore({ write, remove: write }, stored);
   const exchange = new RecordExchange({
+    ...plainPolicy,
     wantedState: (guest) => (world.renamedTo.length > 0 && guest === "db1" ? "removed" : "running"),
     guestsWithUuid: () => world.renamedTo,
-    promisedUuid: () => undefined,
-    promisedDisks: () => undefined,
+    promisedUuid: (guest) => (world.renamedTo.includes(guest) ? uuid : undefined),
     ...time.timers,
     self,
     records,

@@ -215,3 +215,57 @@ it("reports a failed write of a batch only to the record that it concerns", () =
   for (const outcome of [undefined, undefined, error, error]) finish(outcome);
   expect(results).toEqual([[true], [true], [error]]);
 });
+
+describe("the record of a guest whose name goes to another", () => {
+  const guest = (id: string, epoch: number, change: Partial<StoredRecord> = {}) =>
+    record({ epoch, disks: [disk(`/${id}`)], extension: { id }, ...change });
+
+  it("is set aside, and written once, with the record that replaces it", () => {
+    const { store, offer, changes } = slowStore([guest("a", 1)]);
+    offer(guest("b", 2));
+    offer(guest("b", 3));
+    expect(store.displaced).toEqual([guest("a", 1)]);
+    expect(changes).toEqual([{ ...guest("b", 2), displaced: [guest("a", 1)] }, guest("b", 3)]);
+  });
+
+  it("is written again after a failure", () => {
+    const { begin, finish, offer, changes } = slowStore([guest("a", 1)]);
+    begin(guest("b", 2));
+    finish(new Error("no space"));
+    offer(guest("b", 3));
+    expect(changes.at(-1)).toEqual({ ...guest("b", 3), displaced: [guest("a", 1)] });
+  });
+
+  it("is set aside if it arrives late, and replaced only by a later one", () => {
+    const { store, offer } = slowStore([guest("b", 5)]);
+    expect([2, 1, 2, 3].map((epoch) => offer(guest("a", epoch)))).toEqual([true, false, false, true]);
+    expect([store.get("db1"), store.displaced]).toEqual([guest("b", 5), [guest("a", 3)]]);
+  });
+
+  it("is dropped if it has no disks", () => {
+    const { store, offer } = slowStore([guest("a", 1, { disks: [] })]);
+    offer(guest("b", 2));
+    expect(store.displaced).toEqual([]);
+  });
+
+  it("gives the other none of its firmware state", () => {
+    const { store, offer } = slowStore([guest("a", 1, { firmware: [keys("same")] })]);
+    offer(guest("b", 2, { firmware: [atWitness(keys("same"))] }));
+    expect([isComplete(store.get("db1") as StoredRecord), store.earlierFirmware("db1")]).toEqual([false, []]);
+  });
+});
+
+it("finds records by their UUIDs, former names and firmware paths for as long as they have them", () => {
+  const displaced = [{ uuid: "earlier", disks: [] }] as never;
+  const first = record({ uuid: "own", firmware: [tpm()], extension: { formerNames: ["old"], displaced } });
+  const { store, offer } = slowStore([first]);
+  const found = () => [
+    store.withUuid("own"),
+    store.withUuid("earlier"),
+    store.formerlyNamed("old"),
+    store.withFirmwareAt("/tpm"),
+  ];
+  expect(found()).toEqual(Array(4).fill([first]));
+  offer(record({ serial: 2 }));
+  expect(found().flat()).toEqual([]);
+});

@@ -192,6 +192,7 @@ it("describes the backups once they are set up", async () => {
   mkdirSync(directory);
   await fleet.berth("h1", "backup", "setup", directory, "--key-file", join(fleet.directory, "recovery.key"));
   expect((await succeeded(post("/v1/backups/list", { guest: "web1" }))).items).toEqual([]);
+  await succeeded(get("/v1/former-guests"));
   await waitFor("status has the backups", async () => (await get("/v1/status")).value.items[0].backups);
 });
 

@@ -26,6 +26,7 @@ const examples: readonly [GuestCommand, string, boolean, boolean][] = [
   [{ kind: "attach", guest, device: { kind: "cdrom", path: "/a.iso" } }, "attach web1", true, true],
   [{ kind: "detach", guest, device: { kind: "cdrom" } }, "detach web1", true, true],
   [{ kind: "clone", guest, name: "web2" }, "clone web1 web2", false, false],
+  [{ kind: "rename", guest, name: "web2" }, "rename web1 web2", false, false],
   [{ kind: "create-snapshot", guest, name: "a" }, "snapshot create web1 a", false, false],
   [{ kind: "revert-snapshot", guest, name: "a" }, "snapshot revert web1 a", false, false],
   [{ kind: "delete-snapshot", guest, name: "a" }, "snapshot delete web1 a", false, false],

@@ -32,6 +32,7 @@ function usersOfBase(script: string) {
       of: () => ({ domainXml: () => ({ texts: new Map([["shop", xml]]), refused: new Map() }) }),
     },
     records: { guests: [] },
+    startCheck: { recordOf: () => undefined },
     policy: { inForce: { generation: 1, promises: [], guarded: [] } },
   };
   const users = localImageUsers(deps as never, "other", [{ path: base, shared: false, ids: [] }]);
@@ -58,6 +59,7 @@ test("a host without a policy promises no image, but one whose policy has errors
     config: { stateDir: directory, policyPath: `${directory}/promises.cf` },
     domains: { isReachable: true, byName: new Map() },
     records: { guests: [] },
+    startCheck: { recordOf: () => undefined },
     policy: { inForce: { generation: 0, bad: true, promises: [], guarded: [] } },
   };
   const ask = () => localImageUsers(deps as never, "other", [{ path: `${directory}/disk`, shared: false, ids: [] }]);

@@ -65,7 +65,8 @@ export class PassFixture {
         recordOf: () => undefined,
         waiver: () => undefined,
         awaitsRestore: () => false,
-        isDeleted: () => false,
+        isSuccessor: () => false,
+        identified: (promise) => promise,
       },
       managed: { run: async () => new Map() },
     });

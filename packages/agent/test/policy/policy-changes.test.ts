@@ -30,6 +30,8 @@ class Host {
   constructor() {
     mkdirSync(join(this.directory, "pushed-policy"));
     this.context.events.on("policy-changed", (changed) => this.changes.push(changed));
+    const recordOf = (guest: string) =>
+      this.records.has(guest) ? ({ disks: [], ...this.records.get(guest) } as never) : undefined;
     this.service = new PolicyService({
       ...this.context,
       agent: defaultAgentConfig(this.directory),
@@ -41,10 +43,8 @@ class Host {
       },
       hypervisors: new HostHypervisors(this.context),
       managed: { prepare: async () => {} },
-      records: {
-        get: (guest) => (this.records.has(guest) ? ({ disks: [], ...this.records.get(guest) } as never) : undefined),
-        guests: [],
-      },
+      records: { get: recordOf, guests: [] },
+      startCheck: { recordToClaim: recordOf, identified: (promise) => promise },
     });
     onTestFinished(() => this.service.stop());
   }

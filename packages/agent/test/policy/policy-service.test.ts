@@ -40,6 +40,7 @@ function service() {
     hypervisors: new HostHypervisors(context),
     managed: { prepare: async () => {} },
     records: { get: () => undefined, guests: [] },
+    startCheck: { recordToClaim: () => undefined, identified: (promise) => promise },
   });
   return { parts: policyService, told: submitted, problems, changed };
 }

@@ -39,6 +39,7 @@ test("the finding about unknown storage ends once a DRBD device has come up", as
     hypervisors: new HostHypervisors(context),
     managed: { prepare: async () => {} },
     records: { get: () => undefined, guests: [] },
+    startCheck: { recordToClaim: () => undefined, identified: (promise) => promise },
   });
   const findings = () => context.policy.inForce.diagnostics.map(({ message }) => message).join();
   await service.reload();

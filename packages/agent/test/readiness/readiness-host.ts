@@ -30,13 +30,16 @@ export function readinessHost(uri: string, wrap: (check: Check) => Check = (chec
     ownership,
     config: { ...config, stateDir: "/nonexistent" },
     rebuild: { checkPorts: { keeper: { rebuild: undefined, isUndecided: false } } as RebuildCheckPorts },
-    renames: { formerNames: () => [] },
     imageDigests: { of: async () => undefined },
     localStates: { obstacles: () => immediately(() => new Map<string, string>()) },
     ...context,
     agent,
     recordExchange: { request: () => {} },
-    records: records as unknown as StateRecordStore,
+    records: {
+      get: (guest: string) => records.get(guest),
+      withUuid: (uuid: string) => [...records.values()].filter((record) => record.uuid === uuid),
+      formerlyNamed: () => [],
+    } as unknown as StateRecordStore,
   });
   const requirements = new HostRequirements({
     ...context,

@@ -1,7 +1,8 @@
 import type { GuestPromise } from "@berth/model";
 import { statedText } from "@berth/planner";
-import { inheritedDisk } from "@berth/records/former-disks";
-import type { StateRecord } from "@berth/records/state-record";
+import { meaningOf } from "@berth/records/identity/promise-meaning";
+import { RecordStore } from "@berth/records/record-store";
+import type { StoredRecord } from "@berth/records/state-record";
 import { disksOf } from "@berth/records/written-disks";
 import { expect, test } from "vitest";
 import { promisedDisks } from "../../src/storage/records/promised-disks.ts";
@@ -18,26 +19,34 @@ const specified = (path: string) => promise({ resources: { spec: { xml: domain(d
 const built = promise({ resources: { diskMb: 4 } });
 
 test.each([
-  ["a rollback", tagged("/old"), disk("/old"), tagged("/old"), undefined],
-  ["a rollback after a block copy", built, disk("/copy"), built, undefined],
-  ["a rollback without the applied policy", undefined, disk("/other/db.qcow2"), built, undefined],
-  ["a promise of placement only", tagged("/old"), disk("/old"), promise({}), undefined],
-  ["another tagged disk", tagged("/old"), disk("/old"), tagged("/new"), undefined],
-  ["another disk in env_spec", specified("/old"), disk("/old"), specified("/new"), undefined],
-  ["another disk without the applied policy", undefined, disk("/old"), tagged("/new"), "/old"],
-  ["another disk after a move to a pool", tagged(moved), disk(moved), tagged("/new"), moved],
-  ["another disk beside one from virsh", tagged("/old"), disk("/old") + disk("/data", "vdb"), tagged("/new"), "/data"],
-  ["env_disk after env_spec", specified("/old"), disk("/old"), built, "/old"],
-  ["env_disk after a pool's volume", tagged("/old"), disk("/old"), built, "/old"],
-])("finds whether a promise would take a removed guest's disk: %s", (_, before, devices, now, expected) => {
+  ["a rollback", tagged("/old"), disk("/old"), tagged("/old"), "known"],
+  ["a rollback after a block copy", built, disk("/copy"), built, "known"],
+  ["a rollback without the applied policy", undefined, disk("/other/db.qcow2"), built, "known"],
+  ["a promise of placement only", tagged("/old"), disk("/old"), promise({}), "known"],
+  ["another tagged disk", tagged("/old"), disk("/old"), tagged("/new"), "new"],
+  ["another disk in env_spec", specified("/old"), disk("/old"), specified("/new"), "new"],
+  ["another disk without the applied policy", undefined, disk("/old"), tagged("/new"), "new"],
+  ["another disk after a move to a pool", tagged(moved), disk(moved), tagged("/new"), "new"],
+  ["another disk beside one from virsh", tagged("/old"), disk("/old") + disk("/data", "vdb"), tagged("/new"), "new"],
+  ["env_disk after env_spec", specified("/old"), disk("/old"), built, "new"],
+  ["env_disk after a pool's volume", tagged("/old"), disk("/old"), built, "new"],
+  ["a built disk with another file name", undefined, disk("/vm/db.qcow2"), { ...built, diskFile: "b.qcow2" }, "new"],
+])("finds whether a promise means the removed guest of its name: %s", (_, before, devices, now, expected) => {
   const xml = domain(devices);
-  const record: StateRecord = {
-    ...{ guest: "db", uuid, epoch: 1, serial: 1, host: "h1", xml, firmware: [], extension: { off: "removed" } },
+  const record: StoredRecord = {
+    ...{ guest: "db", uuid, epoch: 1, serial: 1, host: "h1", xml, firmware: [], applied: true },
     ...(before && { policy: { stated: statedText(before) } }),
     disks: disksOf(xml).map((each) => ({ ...each, shared: true, ids: ["a"] })),
   };
-  const ports = { promisedUuid: () => undefined, promisedDisks: () => promisedDisks(now, record) };
-  expect(inheritedDisk(ports, record)).toBe(expected);
-  expect(inheritedDisk(ports, { ...record, extension: { off: "stopped" } })).toBeUndefined();
-  expect(inheritedDisk({ ...ports, promisedUuid: () => uuid }, record)).toBeUndefined();
+  const meaning = (off: "removed" | "stopped", stated?: string) => {
+    const records = new RecordStore({} as never, [{ ...record, extension: { off } }]);
+    const ports = {
+      ...{ promisedId: () => undefined, definedUuid: () => undefined, guestsWithUuid: () => [] },
+      wantedState: () => "running" as const,
+      promisedUuid: () => stated,
+      promisedDisks: () => promisedDisks(now, record),
+    };
+    return meaningOf({ ...ports, self: "h1", records }, "db").is;
+  };
+  expect([meaning("removed"), meaning("stopped"), meaning("removed", uuid)]).toEqual([expected, "known", "known"]);
 });

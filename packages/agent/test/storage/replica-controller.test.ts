@@ -54,7 +54,11 @@ async function h2(pair: Partial<RecordedReplicas> | undefined) {
     home: { self: "h2" },
     records,
     eventLog: { write() {} },
-    policy: { promises: new Map([["db", {}]]), modeOf: () => state.mode, inForce: { generation: 1 } },
+    policy: {
+      promises: new Map([["db", { resources: {}, state: "running" }]]),
+      modeOf: () => state.mode,
+      inForce: { generation: 1 },
+    },
     domains: { byName: new Map<string, object>(), observation: {}, isReachable: true },
     ownership: {
       guest: view,

@@ -5,7 +5,7 @@ export const hourMs = 3_600_000;
 export const timeOf = (day: number) => Date.UTC(2027, 0, day, 2);
 export const nameOf = (day: number) => `${new Date(timeOf(day)).toISOString().replace(/[-:]|\.\d+/g, "")}-00000000`;
 export const disk = { target: "vda", bytes: 1, place: "/srv/db.qcow2", shared: true, ids: ["inode 1"] };
-export const db: GuestIdentity = { uuid: "u", disks: [disk], earlierPlaces: [] };
+export const db: GuestIdentity = { id: "u.db", uuid: "u" };
 export const [verified, damaged] = [
   { check: { version: 1, atMs: 0 } },
   { check: { version: 1, atMs: 0, problem: "rot" } },
@@ -14,7 +14,7 @@ export const [verified, damaged] = [
 export function backup(day: number, parentDay?: number, more: Partial<Backup> = {}): Backup {
   const place = { name: nameOf(day), serial: day, createdMs: timeOf(day), parent: parentDay && nameOf(parentDay) };
   const guest = { guest: "db", uuid: "u", series: "first", host: "h1", record: { epoch: 3, serial: 5 } };
-  return { version: 1, ...guest, ...place, disks: [disk], files: {}, leftOut: [], ...more } as Backup;
+  return { version: 1, ...guest, ...place, owner: db.id, disks: [disk], files: {}, leftOut: [], ...more } as Backup;
 }
 
 export const chain = (first: number, last: number) =>

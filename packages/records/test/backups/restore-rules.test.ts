@@ -19,7 +19,7 @@ describe("a restore", () => {
   };
 
   test("takes the last backup up to the given time, preferably of the present guest", () => {
-    const former = backup(4, undefined, { series: "other", disks: [{ ...disk, place: "/srv/former.qcow2" }] });
+    const former = backup(4, undefined, { owner: "u.former" });
     const catalog = catalogOf([...chain(1, 3), former]);
     expect(chosen(catalog)).toEqual([3, true]);
     expect(chosen(catalog, { atMs: timeOf(2) })).toEqual([2, true]);
@@ -80,7 +80,7 @@ describe("a restore", () => {
   });
 
   test("takes the newest backup of a name that several guests have had, whatever their serials", () => {
-    const other = backup(2, undefined, { uuid: "v", serial: 9 });
+    const other = backup(2, undefined, { uuid: "v", owner: "v.other", serial: 9 });
     const setBack = backup(1, undefined, { serial: 4 });
     const choice = { identity: undefined };
     expect(chosen(catalogOf([other, backup(3)]), choice)).toEqual([3, false]);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Backup, Catalog } from "../../src/backups/catalog.ts";
 import { expiredFolders } from "../../src/backups/retention.ts";
-import { backup, catalogOf, chain, damaged, db, hourMs, nameOf, timeOf, verified } from "./example-backups.ts";
+import { backup, catalogOf, chain, damaged, hourMs, nameOf, timeOf, verified } from "./example-backups.ts";
 
 describe("retention", () => {
   const expired = (backups: readonly Backup[], day: number, keepMonths = 0, more: Partial<Catalog> = {}) =>
@@ -25,26 +25,22 @@ describe("retention", () => {
     expect(expired([...old, ...rotten], 12)).toEqual([2]);
   });
 
-  test("keeps the last backup of a deleted guest whose series its successor has continued", () => {
-    const later = chain(10, 13).map((each) => ({ ...each, record: { epoch: 4, serial: 1 } }));
-    const guests = [
-      { ...db, uuid: "v" },
-      { ...db, deletedEpoch: 3 },
-    ];
-    const catalog = catalogOf([backup(1), backup(2), ...later]);
-    const folders = expiredFolders(catalog, { keepDays: 3, keepMonths: 0 }, timeOf(13) + hourMs, guests);
-    expect(folders.map(({ name }) => name)).toEqual([nameOf(1)]);
-  });
+  test.each(["first", "second"])(
+    "keeps the last backup of a deleted guest beside those of its successor in the series %s",
+    (series) => {
+      const successor = chain(10, 13).map((each) => ({ ...each, series, owner: "u.next" }));
+      expect(expired([backup(1), backup(2), ...successor], 13)).toEqual([1]);
+    },
+  );
 
-  test("keeps the last backup of a deleted guest beside those of its successor", () => {
-    const successor = chain(10, 13).map((each) => ({ ...each, series: "second" }));
-    expect(expired([backup(1), backup(2), ...successor], 13)).toEqual([1]);
-  });
-
-  test("keeps the last backup before each deletion, even if the next guest cannot be told from the deleted one", () => {
-    const marked = { precedesDeletion: true };
-    const backups = [backup(1), backup(2, undefined, marked), backup(3), backup(4, undefined, marked), backup(5)];
+  test("keeps the last backup of each guest that has had the name", () => {
+    const backups = ["a", "a", "b", "b", "db"].map((id, index) => backup(index + 1, undefined, { owner: `u.${id}` }));
     expect(expired([...backups, ...chain(10, 13)], 13)).toEqual([5, 3, 1]);
+  });
+
+  test.each([null, undefined])("never expires a backup whose guest is %s", (owner) => {
+    const unassigned = [1, 2].map((day) => backup(day, undefined, { owner }));
+    expect(expired([...unassigned, backup(3), ...chain(10, 13)], 13)).toEqual([3]);
   });
 
   test("expires nothing merely because the clock has jumped", () => {

@@ -1,54 +1,87 @@
 import { describe, expect, test } from "vitest";
-import { identify } from "../src/guest-id.ts";
-import type { RecordExtension } from "../src/record-extension.ts";
-import { idOf, type StateRecord } from "../src/state-record.ts";
-import { file, running, stopped } from "./recorder/recorded-guest.ts";
-import { domainXml, recordingHost } from "./recorder/recording-host.ts";
+import { continuesRecord, identify } from "../../src/identity/guest-id.ts";
+import { extended, type RecordExtension } from "../../src/record-extension.ts";
+import { idOf, type StateRecord, type StoredRecord } from "../../src/state-record.ts";
+import { file, running, stopped } from "../recorder/recorded-guest.ts";
+import { domainXml, recordingHost } from "../recorder/recording-host.ts";
+import { disk as anyDisk, uuid } from "../start/fixtures.ts";
+import { guest, identityHost, type Promised, succession } from "./identity-host.ts";
 
-const disk = (place: string, ids = [place]) => ({ source: { place }, backing: [], ids, shared: true });
+const disk = (place: string, ids = [place]) => anyDisk(place, { ids, shared: true });
 const record = (extension: RecordExtension, disks = [disk("/a")], uuid = "u") =>
-  ({ guest: "db", uuid, disks, firmware: [], extension }) as unknown as StateRecord;
-const removed = record({ id: "old", off: "removed" }, [disk("/a"), disk("/b")]);
-const displaced = [{ id: "first", uuid: "v", disks: ["/first"], earlierDisks: [] }] as never;
+  guest("db", `${uuid}.0`, extension, { disks });
+const present = record({ id: "u.old" });
+const removed = record({ id: "u.old", off: "removed" }, [disk("/a"), disk("/b")]);
+const reused = succession(record({ id: "v.first" }, [disk("/first")], "v"), present);
+
+const hostWith = (last: StoredRecord | undefined, db: Promised | undefined) => ({
+  ...identityHost({ records: last ? [last] : [], policy: db ? { db } : {} }),
+  randomId: () => "new",
+});
+const identified = (next: StoredRecord, last: StoredRecord | undefined, db: Promised = {}) =>
+  extended(next, identify(hostWith(last, db), next, last));
 
 describe("the next record", () => {
-  test.each([
-    ["of no guest", record({}), undefined, "new"],
-    ["of a guest on other disks", record({}, [disk("/c")]), record({ id: "old" }), "old"],
-    ["of a guest from an earlier release", record({}), record({}), undefined],
-    ["with another UUID", record({}, [disk("/a")], "v"), record({ id: "old" }), "new"],
-    ["of a deletion", record({ id: "old", off: "deleted" }), removed, undefined],
-    ["after a deletion", record({}), record({ off: "deleted" }), "new"],
-    ["after the kept file was rewritten", record({ off: "removed", deletedEpoch: 4 }), removed, "new"],
-    ["on a disk that a removal has kept", record({}, [disk("/b")]), removed, "old"],
-    ["on that disk under another path", record({}, [disk("/moved", ["/a"])]), removed, "old"],
-    ["on another file at that path", record({}, [disk("/a", ["other"])]), removed, "new"],
-    ["with the kept disk as a further one", record({}, [disk("/c"), disk("/a")]), removed, "new"],
-    ["on the kept path, which cannot be inspected", record({}, [disk("/a", [])]), removed, "old"],
-    ["on another path that cannot be inspected", record({}, [disk("/c", [])]), removed, "new"],
+  test.each<[string, StoredRecord, StoredRecord | undefined, string, Promised?]>([
+    ["of no guest", record({}), undefined, "u.new"],
+    ["of a tagged new guest", record({}), undefined, "u.tag.new", { id: "u.tag" }],
+    ["of a domain that is not the tagged guest", record({}), undefined, "u.new", { id: "v.tag" }],
+    ["of a guest on other disks", record({}, [disk("/c")]), present, "u.old"],
+    ["of a guest from an earlier release", record({}), record({}), "u.0"],
+    ["with another UUID", record({}, [disk("/a")], "v"), present, "v.new"],
+    ["of a running guest that policy does not mean", record({}), present, "u.old", { id: "v" }],
+    ["of a removal, once the name has another promise", record({ off: "removed" }), removed, "u.old", { id: "v" }],
+    ["of a removal on other disks", record({ off: "removed" }, [disk("/c")]), removed, "u.old"],
+    ["of a removal with another UUID", record({ off: "removed" }, [disk("/a")], "v"), present, "v.new"],
+    ["of a deletion", record({ id: "u.old", off: "deleted" }), removed, "u.old"],
+    ["after a deletion", record({}), record({ off: "deleted", deletedId: "u.old" }), "u.new"],
     [
-      "on a kept path that was never inspected",
+      "of a rollback after a deletion",
       record({}),
-      record({ id: "old", off: "removed" }, [disk("/a", [])]),
-      "old",
+      record({ off: "deleted", deletedId: "u.1" }),
+      "u.1.new",
+      { id: "u.1" },
     ],
-    ["without disks after a removal", record({}, []), removed, "old"],
-    ["after the removal of a guest without disks", record({}), record({ id: "old", off: "removed" }, []), "old"],
+    ["after the kept file was rewritten", record({}), extended(removed, { wasRewritten: true }), "u.new"],
+    ["of a tagged guest after that", record({}), extended(removed, { wasRewritten: true }), "u.old", { id: "u" }],
+    ["on a disk that a removal has kept", record({}, [disk("/b")]), removed, "u.old"],
+    ["on that disk under another path", record({}, [disk("/moved", ["/a"])]), removed, "u.old"],
+    ["on another file at that path", record({}, [disk("/a", ["other"])]), removed, "u.new"],
+    ["with the kept disk as a further one", record({}, [disk("/c"), disk("/a")]), removed, "u.new"],
+    ["on the kept path, which cannot be inspected", record({}, [disk("/a", [])]), removed, "u.old"],
+    ["on another path that cannot be inspected", record({}, [disk("/c", [])]), removed, "u.new"],
+    ["on a kept path that was never inspected", record({}), { ...removed, disks: [disk("/a", [])] }, "u.old"],
+    ["without disks after a removal", record({}, []), removed, "u.old"],
+    ["after the removal of a guest without disks", record({}), { ...removed, disks: [] }, "u.old"],
     [
       "on other disks, some records after a removal",
       record({}, [disk("/c")]),
-      record({ id: "old", wasRemoved: true }),
-      "new",
+      extended(present, { wasRemoved: true }),
+      "u.new",
     ],
-    ["of a displaced guest", record({}, [disk("/first")], "v"), record({ id: "old", displaced }), "first"],
-  ])("%s has the right id", (_, next, last, id) => expect(identify(next, last, () => "new").id).toBe(id));
+    ["of a new guest with the removed one's UUID", record({}), removed, "u.new", { disks: ["/c"] }],
+    ["of a displaced guest", record({}, [disk("/first")], "v"), reused, "v.first", { id: "v" }],
+    ["of another domain than the displaced guest", record({}, [disk("/c")], "w"), reused, "w.new", { id: "v" }],
+  ])("%s has the right id", (_, next, last, id, promise) => expect(idOf(identified(next, last, promise))).toBe(id));
+
+  test("of a deletion has no id that release 0.5.0 would pass on", () => {
+    const deletion = record({ id: "u.old", off: "deleted", wasRemoved: true });
+    expect(identified(deletion, removed).extension).toEqual({ off: "deleted", deletedId: "u.old" });
+  });
 
   test("remembers a removal until the guest has run again", () => {
-    const wasRemoved = (next: StateRecord, last: StateRecord) => identify(next, last, () => "new").wasRemoved;
+    const wasRemoved = (next: StoredRecord, last: StoredRecord) => identified(next, last).extension?.wasRemoved;
     expect(wasRemoved(record({ off: "wanted" }), removed)).toBe(true);
-    expect(wasRemoved(record({}), removed)).toBeUndefined();
+    expect(wasRemoved(record({ wasRemoved: true }), removed)).toBeUndefined();
     expect(wasRemoved(record({ off: "stopped" }), record({}))).toBeUndefined();
   });
+});
+
+test.each([
+  ["is stopped", record({ off: "stopped" }), true],
+  ["is deleted", record({ off: "deleted" }), false],
+])("a domain continues the record of an unpromised name or not whose guest %s", (_, last, expected) => {
+  expect(continuesRecord(hostWith(last, undefined), last, "u")).toBe(expected);
 });
 
 test("a record of an earlier release has an id that changes with each deletion", () => {
@@ -64,14 +97,14 @@ test("a guest keeps its id through a switch of its disk and a failover", () => {
     { ...(record() as StateRecord), extension: { id: "first" }, host: "h2", epoch: 2, applied: false },
   ]);
   next.poll();
-  expect([record(), next.records.get("db1")].map((each) => each?.extension?.id)).toEqual(["id 1", "first"]);
+  expect([record(), next.records.get("db1")].map((each) => each?.extension?.id)).toEqual([`${uuid}.r1`, "first"]);
   expect(next.records.get("db1")?.host).toBe("h1");
 });
 
 test.each([
-  ["/vm/db", "id 1"],
-  ["/vm/new", "id 2"],
-])("after a removal, a guest on %s has %s", (disk, id) => {
+  ["/vm/db", "r1"],
+  ["/vm/new", "r2"],
+])("after a removal, a guest on %s has the suffix %s", (disk, suffix) => {
   const { world, tick, extension } = stopped();
   Object.assign(world, { wanted: "removed", inactive: undefined });
   tick();
@@ -80,7 +113,7 @@ test.each([
   world.files.set("/vm/new", file("new"));
   world.inactive = domainXml({ disk });
   tick();
-  expect(extension()).toMatchObject({ id, off: "stopped" });
+  expect(extension()).toMatchObject({ id: `${uuid}.${suffix}`, off: "stopped" });
 });
 
 test("a restored guest has the id that it is given, and otherwise a new one", () => {
@@ -88,5 +121,28 @@ test("a restored guest has the id that it is given, and otherwise a new one", ()
   finish(recorder.home.recordRestore("db1", 0, "saved"));
   expect(extension()?.id).toBe("saved");
   finish(recorder.home.recordRestore("db1", 0));
-  expect(extension()?.id).toBe("id 2");
+  expect(extension()?.id).toBe(`${uuid}.r2`);
+});
+
+test("a guest that has never run gets its first record once, with an id from its tag", () => {
+  const { world, recorder, records, finish, poll } = recordingHost();
+  Object.assign(world, { wanted: "down", view: { owned: false }, promisedId: `${uuid}.tag`, promisedUuid: uuid });
+  poll("off");
+  for (let count = 0; count < 2; count += 1) finish(recorder.home.recordFirst("db1", 0));
+  expect(records.get("db1")).toMatchObject({ host: "h1", extension: { id: `${uuid}.tag.r1`, off: "stopped" } });
+});
+
+test.each([
+  [
+    "its register names a record that is missing",
+    { requiredRecord: { epoch: 3, serial: 1, host: "h2" } },
+    "is not here",
+  ],
+  ["another host has claimed it", { claim: { owner: "h2", epoch: 1 } }, "was started meanwhile"],
+])("a guest gets no first record if %s", (_, view, refusal) => {
+  const { world, recorder, records, finish, poll } = recordingHost();
+  Object.assign(world, { wanted: "down", view });
+  poll("off");
+  expect(() => finish(recorder.home.recordFirst("db1", 0))).toThrow(refusal);
+  expect(records.guests).toEqual([]);
 });

@@ -1,9 +1,10 @@
 import { expect, test } from "vitest";
-import { RecordStore } from "../src/record-store.ts";
-import { Renames } from "../src/renames.ts";
-import type { StoredRecord } from "../src/state-record.ts";
-import { call, immediately, run } from "../src/task.ts";
-import { record } from "./start/fixtures.ts";
+import { Renames } from "../../src/identity/renames.ts";
+import { RecordStore } from "../../src/record-store.ts";
+import type { StoredRecord } from "../../src/state-record.ts";
+import { call, immediately, run } from "../../src/task.ts";
+import { record, uuid } from "../start/fixtures.ts";
+import { plainPolicy } from "./fixed-ports.ts";
 
 const former = record({ guest: "old", epoch: 7, applied: true, extension: { off: "stopped" } });
 
@@ -14,13 +15,13 @@ function follow(stored: readonly StoredRecord[], { old = "removed", self = "h1",
   const seen: string[] = [];
   const renames = new Renames(
     {
+      ...plainPolicy,
       self,
       records,
       guest: () => view as never,
       wantedState: (guest) => (guest === "old" ? old : "running") as never,
       guestsWithUuid: () => ["new"],
-      promisedUuid: () => undefined,
-      promisedDisks: () => undefined,
+      promisedUuid: (guest) => (guest === "new" ? uuid : undefined),
       recordChanged: () => seen.push("changed"),
     },
     () => seen.push("published"),

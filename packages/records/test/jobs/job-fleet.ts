@@ -108,7 +108,8 @@ export class JobFleet {
         },
         *undo({ job: { at, steps } }) {
           const kind = steps[at - 1]?.kind ?? "";
-          if (!/^(stop|clone|restore|(new|create|use)-disk)$/.test(kind)) fleet.violations.push(`${kind} was undone`);
+          if (!/^(stop|identify|clone|restore|(new|create|use)-disk)$/.test(kind))
+            fleet.violations.push(`${kind} was undone`);
           yield* change(at - 1, 0);
         },
         failureOf: (error) => ({ code: "X", message: String(error), isFinal: error === "refusal" }),

@@ -14,6 +14,7 @@ const commands: Record<string, StepKind[]> = {
   "backup verify": ["verify-backups"],
   restore: ["restore", "stop", "use-restored", "start", "policy"],
   "restore of a deleted guest": ["restore", "policy", "use-restored", "stop", "policy"],
+  rename: ["identify", "policy", "take-name", "stop", "policy"],
   detach: ["policy"],
   clone: ["clone", "policy"],
   "snapshot create": ["create-snapshot"],

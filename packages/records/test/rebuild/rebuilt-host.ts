@@ -7,6 +7,7 @@ import { StartSequence } from "../../src/start/start-sequence.ts";
 import type { RecordedDisk, StoredRecord } from "../../src/state-record.ts";
 import { immediately, run } from "../../src/task.ts";
 import { disksOf } from "../../src/written-disks.ts";
+import { plainPolicy } from "../identity/fixed-ports.ts";
 import { disk } from "../start/fixtures.ts";
 import { definition, missing, onDisk, present } from "../start/starting-host.ts";
 import { virtualTime } from "../start/virtual-time.ts";
@@ -85,10 +86,7 @@ export function rebuiltHost(self: string, backup?: SavedGuests, surviving?: Stor
     recordExchange: { request: () => {} },
     inspectDisks: (sources) => inspect(sources.map(({ place }) => place)),
     inspectFirmware: (locations) => inspect(locations.map(({ path }) => path)),
-    promisedUuid: () => undefined,
-    promisedDisks: () => undefined,
-    wantedState: () => "running",
-    renames: { formerNames: () => [] },
+    ...plainPolicy,
     readImage: () => immediately(() => ({ is: "unreadable" })),
     backingChain: () => immediately(() => []),
     inactiveDomains: () => [],
@@ -106,12 +104,14 @@ export function rebuiltHost(self: string, backup?: SavedGuests, surviving?: Stor
       world.defined = xml;
     });
   const sequence = new StartSequence({
+    self,
+    renames: { takeName: nothing, outrank: nothing },
     startCheck: check,
     records,
     recorder: {
       recordStart: nothing,
       recordLastRun: nothing,
-      home: { record: nothing, aboutToDefine: nothing, isOffAtHome: () => false },
+      home: { record: nothing, aboutToDefine: nothing, isOff: () => false, isOffAtHome: () => false },
       history: { restore: nothing },
     },
     diskAccess: { use: (_guest, _purpose, work) => work(nothing) },

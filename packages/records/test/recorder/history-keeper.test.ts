@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import type { RecordExtension } from "../../src/record-extension.ts";
 import { HistoryKeeper } from "../../src/recorder/history-keeper.ts";
 import { immediately } from "../../src/task.ts";
+import { plainPolicy, storeOf } from "../identity/fixed-ports.ts";
 import { record } from "../start/fixtures.ts";
 import { virtualTime } from "../start/virtual-time.ts";
 
@@ -12,7 +13,9 @@ function keeperOf(extension: RecordExtension) {
   const world = { fails: false, isKnown: true, steps: [] as string[] };
   const keeper = new HistoryKeeper(
     {
-      records: { get: () => held },
+      ...plainPolicy,
+      self: "h1",
+      records: storeOf([held]),
       readHistory: () => immediately(() => (world.isKnown ? history : undefined)),
       installHistory: (_guest, _history, how) =>
         immediately(() => {

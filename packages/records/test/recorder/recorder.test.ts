@@ -2,7 +2,7 @@ import type { GuestView, RecordedReplicas } from "@berth/claims";
 import { describe, expect, it } from "vitest";
 import type { StoredRecord } from "../../src/state-record.ts";
 import { immediately, run } from "../../src/task.ts";
-import { record } from "../start/fixtures.ts";
+import { record, uuid } from "../start/fixtures.ts";
 import { domainXml, recordingHost } from "./recording-host.ts";
 
 function running() {
@@ -418,7 +418,7 @@ describe("a record's content", () => {
   it("names the disks, and the firmware state with its digest", () => {
     expect(running().records.get("db1")).toEqual({
       ...record({ epoch: 4, xml: domainXml(), applied: true }),
-      extension: { id: "id 1" },
+      extension: { id: `${uuid}.r1` },
       disks: [
         {
           target: "vda",

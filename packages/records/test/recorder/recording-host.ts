@@ -8,6 +8,7 @@ import type { RunningJobs } from "../../src/recorder/describe-images.ts";
 import { Recorder } from "../../src/recorder/recorder.ts";
 import type { StateRecord, StoredRecord } from "../../src/state-record.ts";
 import { immediately, run, sleep, type Task } from "../../src/task.ts";
+import { plainPolicy } from "../identity/fixed-ports.ts";
 import { uuid } from "../start/fixtures.ts";
 import { virtualTime } from "../start/virtual-time.ts";
 
@@ -47,6 +48,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     chains: new Map<string, string[]>(),
     images: new Map<string, ImageReading>(),
     capacityBytes: undefined as number | undefined,
+    promisedId: undefined as string | undefined,
     promisedUuid: undefined as string | undefined,
     history: undefined as GuestHistory | undefined,
     jobs: undefined as RunningJobs | undefined,
@@ -74,6 +76,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
   const records = new RecordStore({ write, remove: write }, stored);
   const recorder = new Recorder({
     ...time.timers,
+    ...plainPolicy,
     self: "h1",
     records,
     guest: (guest) => world.others.get(guest)?.view ?? (world.view as GuestView),
@@ -105,6 +108,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     wantedState: () => world.wanted,
     promisedDisks: () => world.promisedDisks,
     promisedUuid: () => world.promisedUuid,
+    promisedId: () => world.promisedId,
     isRenamed: () => false,
     endStop: () => seen.steps.push("stop ended"),
     backingChain: (path) => immediately(() => world.chains.get(path)),
@@ -126,7 +130,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
       }),
     appliedPolicy: () => world.applied,
     digest: (text) => `${text.length}`,
-    randomId: () => `id ${++ids}`,
+    randomId: () => `r${++ids}`,
     ownAddresses: () => ["192.0.2.1"],
     *inspectDisks(sources) {
       if (world.inspectMs > 0) yield* sleep(time.timers, world.inspectMs);

@@ -215,7 +215,14 @@ describe("a stopped guest that is redefined at its home", () => {
     const { world, tick, record } = stopped();
     Object.assign(world, { promisedUuid, inactive: domainXml().replace(uuid, other) });
     tick();
-    expect(record()?.uuid).toBe(recorded);
+    expect(record()).toMatchObject({ uuid: recorded, extension: { off: "stopped" } });
+  });
+
+  test("by a tagged successor is not recorded before that one starts", () => {
+    const { world, tick, record } = stopped();
+    Object.assign(world, { promisedUuid: other, promisedId: other, inactive: domainXml().replace(uuid, other) });
+    tick();
+    expect(record()).toMatchObject({ uuid, extension: { off: "removed" } });
   });
 
   test("with the same image is recorded every time, without a note about its image", () => {
@@ -311,7 +318,7 @@ describe("a removed guest", () => {
     Object.assign(world, { wanted: "removed", inactive: undefined });
     tick();
     world.wanted = "running";
-    world.promisedDisks = { now: { places: [place], isBuilt: false }, before: undefined, planned: ["/vm/db"] };
+    world.promisedDisks = { now: { places: [place] }, before: undefined, planned: ["/vm/db"] };
     tick();
     expect(extension()?.off).toBe(off);
   });
@@ -341,14 +348,17 @@ test("an image that a stopped guest is given counts as unopened until the guest 
 });
 
 test.each([
-  ["is written after the removal", 6, 4],
-  ["stays as it is", 5, undefined],
-])("a removed guest's backups end or not if its file %s", (_, modifiedMs, deletedEpoch) => {
+  ["is written after the removal", 6, "r2"],
+  ["stays as it is", 5, "r1"],
+])("a removed guest returns with its id or not if its file %s", (_, modifiedMs, suffix) => {
   const { world, tick, extension } = stopped();
   Object.assign(world, { wanted: "removed", inactive: undefined });
   for (const ms of [5, modifiedMs]) {
     world.files.set("/vm/db", { ...(world.files.get("/vm/db") ?? file("a")), stamp: { bytes: 1, modifiedMs: ms } });
     tick();
   }
-  expect([extension()?.off, extension()?.deletedEpoch]).toEqual(["removed", deletedEpoch]);
+  expect(extension()).toMatchObject({ off: "removed", id: `${uuid}.r1` });
+  Object.assign(world, { wanted: "down", inactive: domainXml() });
+  tick();
+  expect(extension()).toMatchObject({ off: "stopped", id: `${uuid}.${suffix}` });
 });

@@ -1,17 +1,18 @@
 import { expect, test } from "vitest";
-import { formerGuest, hasRecordedDisks, inheritedDisk } from "../../src/former-disks.ts";
+import { formerGuest, hasRecordedDisks } from "../../src/former-disks.ts";
 import type { OffState } from "../../src/record-extension.ts";
 import type { StoredRecord } from "../../src/state-record.ts";
 import { disk, tpm, uuid } from "./fixtures.ts";
-import { onDisk, startingHost } from "./starting-host.ts";
+import { definition, onDisk, startingHost } from "./starting-host.ts";
 
 test("a new guest starts on a removed guest's disk only if an operator accepts that, even with disposable data", () => {
   const { world, check, seen, start, finish } = startingHost(onDisk({ extension: { off: "removed" } }));
-  world.isDisposable = true;
-  world.promisedDisks = { now: { places: ["/vm/new"], isBuilt: false }, before: undefined, planned: ["/vm/db"] };
+  Object.assign(world, { isDisposable: true, uuid: "new", id: "new" });
+  world.promisedDisks = { now: { places: [], builtFile: "db" }, before: undefined, planned: ["/vm/db"] };
   expect(finish(check.dataObstacles(["db1"])).get("db1")?.why).toContain("an earlier guest of this name");
   expect(start).toThrow("an earlier guest of this name");
   expect(world.defined).toBeUndefined();
+  world.onConverge = () => Object.assign(world, { defined: definition("/vm/db") });
   check.accept("db1", "root", false);
   start();
   expect(seen.steps).toContain("start /vm/db");
@@ -40,14 +41,4 @@ test.each<[string, StoredRecord | undefined, string | undefined, boolean]>([
   ["policy states no UUID", onDisk(), undefined, true],
 ])("a promised guest continues on recorded disks or not if %s", (_, held, promisedUuid, expected) => {
   expect(hasRecordedDisks(held, promisedUuid)).toBe(expected);
-});
-
-test.each<[string, string, boolean, string | undefined]>([
-  ["had a stated disk", "/vm/db", false, "/vm/db"],
-  ["had a built disk under another name", "/vm/db", true, undefined],
-  ["had a built disk in another directory", "/old/db1.qcow2", false, undefined],
-])("a guest with a built disk continues a removed one or not if that one %s", (_, place, isBuilt, inherited) => {
-  const promised = { now: { places: [], isBuilt: true }, before: { places: [], isBuilt }, planned: [] };
-  const ports = { promisedUuid: () => undefined, promisedDisks: () => promised };
-  expect(inheritedDisk(ports, off("removed", { disks: [disk(place)] }))).toBe(inherited);
 });

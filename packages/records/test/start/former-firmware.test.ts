@@ -1,16 +1,24 @@
 import { expect, test } from "vitest";
+import type { OffState } from "../../src/record-extension.ts";
 import { FormerFirmware } from "../../src/start/former-firmware.ts";
+import type { StoredRecord } from "../../src/state-record.ts";
 import { immediately, run } from "../../src/task.ts";
+import { plainPolicy, storeOf } from "../identity/fixed-ports.ts";
+import { record as stored } from "./fixtures.ts";
 
 const xml = `<domain><name>db1</name><uuid>u</uuid><os firmware='efi'/>
   <devices><tpm><backend type='emulator'/></tpm></devices></domain>`;
 const both = ["/var/lib/libvirt/qemu/nvram/db1_VARS.fd", "/var/lib/libvirt/swtpm/u/tpm2"];
-const record = (off: string) => ({ epoch: 3, serial: 1, host: "h1", uuid: "u", xml, disks: [], extension: { off } });
+const record = (off: OffState) => stored({ epoch: 3, uuid: "u", xml, extension: { off } });
 const created = { mode: "quorum", hasNoEarlierCopy: true };
 const laterRun = { record: { version: { epoch: 5, serial: 1, host: "h2" } } };
 
 test.each<
-  [string, { promise?: object; held?: object; view?: object; shared?: true; spec?: string; uuid?: string }, string[]]
+  [
+    string,
+    { promise?: object; held?: StoredRecord; view?: object; shared?: true; spec?: string; uuid?: string },
+    string[],
+  ]
 >([
   ["a guest that follows a deleted one", { promise: {}, held: record("deleted") }, both],
   ["a created guest, after the earlier record has expired", { promise: created }, both],
@@ -35,7 +43,8 @@ test.each<
 ])("two attempts to start %s set aside only an earlier guest's firmware, once", (_, facts, expected) => {
   const moved: string[] = [];
   const firmware = new FormerFirmware({
-    records: { get: () => facts.held },
+    ...plainPolicy,
+    records: storeOf(facts.held ? [facts.held] : []),
     guest: () => facts.view,
     builtPromise: () => facts.promise,
     statedXml: () => facts.spec,

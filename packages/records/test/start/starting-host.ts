@@ -1,5 +1,6 @@
-import type { StateVersion } from "@berth/claims";
+import type { GuestView, StateVersion } from "@berth/claims";
 import type { FoundDisk, FoundFirmware } from "../../src/disks.ts";
+import { Renames } from "../../src/identity/renames.ts";
 import type { ImageReading } from "../../src/image-sizes.ts";
 import type { LogEntry, PromisedDisks } from "../../src/ports.ts";
 import type { DefinedDomain } from "../../src/start/leftovers.ts";
@@ -9,6 +10,7 @@ import { StartSequence } from "../../src/start/start-sequence.ts";
 import type { RecordedFirmware, StoredRecord } from "../../src/state-record.ts";
 import { immediately } from "../../src/task.ts";
 import { disksOf } from "../../src/written-disks.ts";
+import { plainPolicy, recordsIn } from "../identity/fixed-ports.ts";
 import { disk, record } from "./fixtures.ts";
 import { virtualTime } from "./virtual-time.ts";
 
@@ -36,6 +38,8 @@ export function startingHost(first?: StoredRecord) {
   const world = {
     earlierFirmware: [] as RecordedFirmware[],
     records: new Map(first === undefined ? [] : [[first.guest, first]]),
+    views: new Map<string, Partial<GuestView>>(),
+    displaced: [] as StoredRecord[],
     files: new Map<string, FoundFirmware>([["/vm/db", present("a")]]),
     /** Null if the storage does not respond. */
     overlays: new Map<string, readonly string[] | null>(),
@@ -46,6 +50,7 @@ export function startingHost(first?: StoredRecord) {
     stated: undefined as string | undefined,
     required: undefined as StateVersion | undefined,
     uuid: undefined as string | undefined,
+    id: undefined as string | undefined,
     isDisposable: false,
     promisedDisks: undefined as PromisedDisks | undefined,
     received: undefined as ReceivedDisks | undefined,
@@ -93,27 +98,30 @@ export function startingHost(first?: StoredRecord) {
       if (failing !== undefined) throw new Error(`${failing} cannot be acquired`);
       seen.acquired.push(...placesOf(xml));
     });
+  const records = Object.assign(recordsIn(world.records, world.displaced), {
+    isDiskOfAnother: (path: string, except: string) =>
+      [...world.records.values()].some(({ guest, xml }) => guest !== except && placesOf(xml).includes(path)),
+    isBeingWritten: () => false,
+    offer: (offered: StoredRecord) => immediately(() => Boolean(world.records.set(offered.guest, offered))),
+  });
+  const identity = {
+    ...plainPolicy,
+    self: "h2",
+    records,
+    guest: (guest: string) => world.views.get(guest) as GuestView | undefined,
+    promisedDisks: (guest: string) => (guest === "db1" ? world.promisedDisks : undefined),
+    promisedUuid: (guest: string) => (guest === "db1" ? world.uuid : undefined),
+    promisedId: (guest: string) => (guest === "db1" ? world.id : undefined),
+    wantedState: (guest: string) => (guest === "db1" ? world.wanted : "removed"),
+  };
   const check = new StartCheck({
     ...time.timers,
-    self: "h2",
+    ...identity,
     log: (entry) => seen.logs.push(entry),
-    guest: () => undefined,
     cachedMetadata: ({ place }) => world.metadata.get(place),
-    records: {
-      get guests() {
-        return world.records.keys();
-      },
-      get: (guest) => world.records.get(guest),
-      isDiskOfAnother: (path, except) =>
-        [...world.records.values()].some(({ guest, xml }) => guest !== except && placesOf(xml).includes(path)),
-    },
     recordExchange: { request: (guests) => seen.requests.push(guests.join()) },
     inspectDisks: (sources) => inspect(sources.map(({ place }) => place)),
     inspectFirmware: (locations) => inspect(locations.map(({ path }) => path)),
-    promisedDisks: () => world.promisedDisks,
-    promisedUuid: () => world.uuid,
-    wantedState: (guest) => (guest === "db1" ? world.wanted : "removed"),
-    renames: { formerNames: () => (world.records.has("old") ? ["old"] : []) },
     backingChain: (path) => immediately(() => world.chains.get(path) ?? []),
     inactiveDomains: () => world.inactive,
     reachablePeers: () => world.reachable,
@@ -143,6 +151,8 @@ export function startingHost(first?: StoredRecord) {
     onAccepted: (guest) => seen.accepted.push(guest),
   });
   const sequence = new StartSequence({
+    self: "h2",
+    renames: new Renames({ ...identity, recordChanged() {} }, () => {}),
     startCheck: check,
     records: {
       earlierFirmware: () => world.earlierFirmware,
@@ -157,6 +167,7 @@ export function startingHost(first?: StoredRecord) {
           yield* step("record at home");
         },
         aboutToDefine: () => immediately(() => world.onAboutToDefine()),
+        isOff: () => world.wanted === "down",
         isOffAtHome: () => world.wanted === "down",
       },
       history: { restore: ({ extension }) => (extension?.history ? step("restore history") : immediately(() => {})) },

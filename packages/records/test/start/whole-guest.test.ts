@@ -169,11 +169,15 @@ test("a guest without a record does not start while another host has its state",
   expect(start).toThrow("h1 has its variables");
 });
 
-test("a guest that takes another one's name waits for its own record", () => {
-  const { world, start } = startingHost(onDisk({ uuid: "other" }));
+test("a guest that takes another one's name waits for its own last record", () => {
+  const { world, start, seen } = startingHost(onDisk({ uuid: "other" }));
   world.uuid = uuid;
   world.records.set("old", onDisk({ guest: "old" }));
+  world.views.set("old", { requiredRecord: { epoch: 1, serial: 2, host: "h1" } });
   expect(start).toThrow("it was renamed from old");
+  world.records.set("old", onDisk({ guest: "old", serial: 2 }));
+  start();
+  expect([seen.steps.at(-1), world.records.get("db1")?.uuid]).toEqual(["start /vm/db", uuid]);
 });
 
 test("a recorded disk is checked while it may be below an overlay that only the definition names", () => {

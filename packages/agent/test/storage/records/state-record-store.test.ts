@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { definitionsPath } from "@berth/fleet/store/definitions-path";
 import { checksummedLine } from "@berth/runtime/state/checksummed-line";
@@ -83,19 +83,47 @@ describe("a state record", () => {
   });
 });
 
-test("the record of kept disks is saved before another guest's record replaces it, even after a restart", async () => {
+describe("the record of kept disks", () => {
   const found = { shared: false, ids: [] };
   const disks = [{ ...found, target: "vda", source: { type: "file", place: "/db.raw", servers: [] }, backing: [] }];
   const firmware = [{ ...found, kind: "tpm", path: "/tpm", isDirectory: true, files: { state: "a2V5" } } as const];
   const base = { guest: "db", xml: "<domain/>", serial: 1, host: "h1", applied: true, disks };
-  await new StateRecordStore({ stateDir }).offer({
-    ...base,
-    uuid: "old",
-    epoch: 1,
-    firmware,
-    extension: { off: "removed" },
+  const kept = { ...base, uuid: "old", epoch: 1, firmware, extension: { id: "old.1", off: "removed" } } as const;
+  const successor = { ...base, uuid: "new", epoch: 3, firmware: [] };
+  const save = (directory: string, text: string) => {
+    mkdirSync(`${stateDir}/replaced/${directory}`, { recursive: true });
+    writeFileSync(`${stateDir}/replaced/${directory}/record.json`, text);
+  };
+
+  test("is saved for root alone before another guest's record replaces it, even after a restart", async () => {
+    await open().offer(kept);
+    await open().offer(successor);
+    expect([open().get("db")?.uuid, open().displaced]).toEqual(["new", [kept]]);
+    expect(statSync(`${stateDir}/replaced/old.1/record.json`).mode & 0o777).toBe(0o600);
   });
-  await new StateRecordStore({ stateDir }).offer({ ...base, uuid: "new", epoch: 3, firmware: [] });
-  const saved = JSON.parse(readFileSync(`${stateDir}/replaced/old/record.json`, "utf8"));
-  expect(saved.record).toMatchObject({ disks, firmware });
+
+  test("stays the name's record on disk while it cannot be saved", async () => {
+    const store = open();
+    await store.offer(kept);
+    writeFileSync(`${stateDir}/replaced`, "");
+    await expect(store.offer(successor)).rejects.toThrow("an earlier guest named db cannot be saved");
+    rmSync(`${stateDir}/replaced`);
+    expect(open().get("db")).toEqual(kept);
+  });
+
+  test("is read from the directory that release 0.5.0 has named after its UUID", () => {
+    const record = { ...kept, extension: { off: "removed" } };
+    save("old", JSON.stringify({ version: 1, record }));
+    expect(open().displaced).toEqual([record]);
+  });
+
+  test.each([
+    ["is truncated", JSON.stringify({ version: 1, record: kept }).slice(0, 40)],
+    ["is from a later release", JSON.stringify({ version: 2, record: kept })],
+    ["has no disks", JSON.stringify({ version: 1, record: {} })],
+  ])("is skipped if its file %s", (_, text) => {
+    save("old.1", text);
+    mkdirSync(`${stateDir}/replaced/only-a-definition`);
+    expect(open().displaced).toEqual([]);
+  });
 });
