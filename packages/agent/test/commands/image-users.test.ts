@@ -33,6 +33,7 @@ function usersOfBase(script: string) {
     },
     records: { guests: [] },
     startCheck: { recordOf: () => undefined },
+    backups: { formerGuest: () => undefined, idOf: () => undefined },
     policy: { inForce: { generation: 1, promises: [], guarded: [] } },
   };
   const users = localImageUsers(deps as never, "other", [{ path: base, shared: false, ids: [] }]);
@@ -60,6 +61,7 @@ test("a host without a policy promises no image, but one whose policy has errors
     domains: { isReachable: true, byName: new Map() },
     records: { guests: [] },
     startCheck: { recordOf: () => undefined },
+    backups: { formerGuest: () => undefined, idOf: () => undefined },
     policy: { inForce: { generation: 0, bad: true, promises: [], guarded: [] } },
   };
   const ask = () => localImageUsers(deps as never, "other", [{ path: `${directory}/disk`, shared: false, ids: [] }]);
