@@ -1,9 +1,16 @@
 /** The version of a guest's state record in its register (protocol, step 16). */
 
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { unfencedAfter } from "../src/claimant/unfenced.ts";
 import { encodeRunId, type Run } from "../src/formats/run-id.ts";
-import { isRecordCurrent, nextStateVersion } from "../src/index.ts";
+import {
+  formerNameIn,
+  isRecordCurrent,
+  nextStateVersion,
+  type StateVersion,
+  versionAfterRename,
+  versionUnder,
+} from "../src/index.ts";
 import { productionRules } from "../src/rules/rules.ts";
 import { SmallFleet } from "./support/small-fleet.ts";
 import { promised } from "./support/small-machine.ts";
@@ -123,4 +130,63 @@ test("a version that all voters have accepted is not sent again within minutes, 
 
 test("a version that one voter has missed is sent again", () => {
   expect(repeatsClaim(true)).toBe(true);
+});
+
+describe("the version of a former name", () => {
+  const underOld = versionUnder("old", version);
+  const higher = { epoch: 9, serial: 2, host: "h2" };
+
+  test("is met by any record that has reached it, for a release that knows no former names", () => {
+    expect([isRecordCurrent(version, underOld), isRecordCurrent({ ...version, serial: 6 }, underOld)]).toEqual([
+      true,
+      false,
+    ]);
+    expect(isRecordCurrent(higher, versionAfterRename(higher, underOld))).toBe(true);
+  });
+
+  test.each<[string, StateVersion, boolean]>([
+    ["a name without a version", versionAfterRename(undefined, underOld), false],
+    ["a name with a lower version", versionAfterRename({ ...version, epoch: 2 }, underOld), false],
+    ["a name with a higher version", versionAfterRename(higher, underOld), true],
+    ["a name that awaits another rename", versionAfterRename(versionUnder("x", higher), underOld), false],
+    ["two names in a row", versionUnder("second", versionAfterRename(higher, underOld)), false],
+  ])("can be read back after a rename to %s", (_, required, alsoOwn) => {
+    expect(formerNameIn(required)).toMatchObject({ name: "old", version: { epoch: 3, serial: 7 }, alsoOwn });
+  });
+
+  test("matches its name alone, unless that was truncated", () => {
+    const long = "n".repeat(60);
+    const matches = (name: string, other: string) => formerNameIn(versionUnder(name, version))?.matches(other);
+    expect([matches("old", "old"), matches("old", "older"), matches(long, long)]).toEqual([true, false, true]);
+    expect(formerNameIn(version)).toBeUndefined();
+  });
+
+  /** Runs each guest in turn on h1, records it with this serial, and returns what the last claim requires. */
+  function required(...runs: readonly (readonly [name: string, uuid: string, serial?: number])[]) {
+    const fleet = new SmallFleet({ hosts: ["h1"] });
+    const view = (name: string) => fleet.machine("h1").agent?.guest(name);
+    for (const [name, uuid, serial] of runs) {
+      fleet.setPolicy([promised(name, { uuid })]);
+      fleet.advanceUntil(() => fleet.running(name).length === 1, 20_000);
+      if (serial === undefined) return view(name)?.record?.version;
+      const recorded = { epoch: view(name)?.claim?.epoch ?? 0, serial, host: "h1" };
+      fleet.deliver("h1", { kind: "recorded", guest: name, version: recorded });
+      fleet.setPolicy([promised(name, { uuid, wanted: "down" })]);
+      fleet.advanceUntil(() => view(name)?.claim?.owner === null, 20_000);
+    }
+    return undefined;
+  }
+
+  test("is required by the first claim under the new name", () => {
+    expect(required(["old", "a", 4], ["new", "a"])).toEqual({ epoch: 1, serial: 4, host: "/old" });
+  });
+
+  test("is that of the name's next guest, if one has run since", () => {
+    expect(required(["old", "a", 4], ["old", "b", 5], ["new", "a"])).toEqual({ epoch: 3, serial: 5, host: "/old" });
+  });
+
+  test("is required beside the higher version of the new name's earlier guest", () => {
+    const both = required(["old", "a", 4], ["new", "b", 5], ["new", "a"]);
+    expect(both).toEqual({ epoch: 1, serial: 5, host: "//1.4/old" });
+  });
 });

@@ -44,10 +44,46 @@ export function isRecordCurrent(held: StateVersion | undefined, required: StateV
   return required === undefined || (held !== undefined && compareStateVersions(held, required) >= 0);
 }
 
+/** What a register requires of the record of its guest's former name. */
+export interface FormerName {
+  /** Truncated if it is long. */
+  readonly name: string;
+  matches(name: string): boolean;
+  readonly version: StateVersion;
+  /** Whether the record of the register's own name must also have reached the register's version. */
+  readonly alsoOwn: boolean;
+}
+
 /**
  * Returns a version that the record of a guest's former name must have reached, in place of the guest's own. That record
  * then says which version of the guest's own is its last. No host's name begins with a slash.
  */
-export function versionUnder(name: string, { epoch, serial }: StateVersion): StateVersion {
-  return { epoch, serial, host: versionHost(`/${name}`) };
+export function versionUnder(name: string, version: StateVersion): StateVersion {
+  // The guest was claimed under that name but not recorded, so its last record is still that of the name before.
+  const before = formerNameIn(version);
+  const { epoch, serial } = before?.version ?? version;
+  return { epoch, serial, host: versionHost(`/${before?.name ?? name}`) };
+}
+
+/**
+ * Returns what the first claim under a new name requires. If an earlier guest has left a higher version in that name's
+ * register, any record of that guest would satisfy the former name's too, so the result states both.
+ * @param inherited a result of {@link versionUnder}
+ */
+export function versionAfterRename(own: StateVersion | undefined, inherited: StateVersion): StateVersion {
+  if (own === undefined || formerNameIn(own) !== undefined || !isRecordCurrent(own, inherited)) return inherited;
+  return { ...own, host: versionHost(`//${inherited.epoch}.${inherited.serial}${inherited.host}`) };
+}
+
+export function formerNameIn(required: StateVersion | undefined): FormerName | undefined {
+  if (required?.host.startsWith("/") !== true) return undefined;
+  const [, epoch = required.epoch, serial = required.serial, name = ""] =
+    /^(?:\/\/(\d+)\.(\d+))?\/(.*)$/s.exec(required.host) ?? [];
+  const isTruncated = required.host.length === hostLengthMax;
+  return {
+    name,
+    matches: (other) => (isTruncated ? other.startsWith(name) : other === name),
+    version: { epoch: Number(epoch), serial: Number(serial), host: "" },
+    alsoOwn: required.host.startsWith("//"),
+  };
 }

@@ -1,7 +1,6 @@
 /** The previous owner is fenced first, and a claim is written together with its resource claims. */
 
 import { reachedByMajority } from "../base/quorum.ts";
-import { isRecordCurrent } from "../base/state-version.ts";
 import type { Now } from "../base/time.ts";
 import type { GuestId } from "../base/types.ts";
 import type { RegisterValue } from "../formats/registers.ts";
@@ -10,6 +9,7 @@ import type { Attempt } from "./attempt.ts";
 import { claimEpoch } from "./claim-epoch.ts";
 import type { Claiming } from "./claiming.ts";
 import type { Proposal } from "./proposal.ts";
+import { isUuid } from "./resource-claims.ts";
 import { stopToWrite } from "./stop-write.ts";
 import { allUnfenced } from "./unfenced.ts";
 
@@ -123,6 +123,13 @@ export function accept(claimant: Claiming, attempt: Attempt, proposal: Proposal,
     return;
   }
   const [, ...resources] = group;
+  if (
+    leader.intent.kind === "claim" &&
+    !rules.claimsPromisedUuid(hasPromisedUuid(claimant.deps.resourcesOf(leader.guest, leader.intent), resources))
+  ) {
+    claimant.fail(attempt, leader, "its name has gone to another guest", now);
+    return;
+  }
   const unfenced = allUnfenced([
     leader.value.run.unfenced,
     ...resources.map(({ inheritedUnfenced }) => inheritedUnfenced),
@@ -136,11 +143,17 @@ export function accept(claimant: Claiming, attempt: Attempt, proposal: Proposal,
   leader.value = { ...leader.value, run };
   // A renamed guest needs the record of its former name, and its own records must outrank it.
   const version = resources.find(({ inheritedVersion }) => inheritedVersion !== undefined)?.inheritedVersion;
-  if (leader.intent.kind === "claim" && version !== undefined && !isRecordCurrent(run.version, version)) {
+  if (leader.intent.kind === "claim" && version !== undefined) {
     const epoch = Math.max(leader.value.epoch, claimEpoch(claimant.deps, version.epoch));
-    leader.value = { ...leader.value, epoch, run: { ...run, version } };
+    leader.value = { ...leader.value, epoch, run: { ...run, version: rules.versionAfterRename(run.version, version) } };
   }
   write(claimant, attempt, group);
+}
+
+/** A claim may wait for a fence for so long that policy gives the name to a guest with another UUID. */
+function hasPromisedUuid(wanted: readonly string[], resources: readonly Proposal[]): boolean {
+  const promised = wanted.find(isUuid);
+  return resources.every((resource) => !isUuid(resource.guest) || resource.guest === (promised ?? resource.guest));
 }
 
 /** Whether a guest of another name has held this guest's UUID or one of its disks since the migration. */

@@ -83,9 +83,8 @@ function decideResource(
   const isFree = rules.isMarkFree(held.run.name, found) || isDetached(claimant, attempt, waiting, found);
   if (isUuid(waiting.guest)) {
     const version = rules.inheritedVersion(found?.run.version);
-    // The name has been claimed without this UUID since, so its version may be that of another guest's record.
-    const isReused = version !== undefined && held.heldBy !== undefined && found?.run.name !== held.run.name;
-    waiting.inheritedVersion = isReused ? versionUnder(held.heldBy as string, version) : version;
+    // The name may have gone to another guest since, so its version may be that of another guest's record.
+    waiting.inheritedVersion = version && versionUnder(held.heldBy as string, version);
   }
   if ("leader" in waiting.intent && needsFormerOwners(claimant, waiting.intent.leader))
     waiting.inheritedUnfenced = isFree

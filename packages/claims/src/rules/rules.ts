@@ -14,7 +14,7 @@ import type { DrainLimit } from "../base/move-state.ts";
 import { claimLeaseMs, grantMs } from "../base/profile.ts";
 import { isQuorum } from "../base/quorum.ts";
 import type { DeadManFeed, FeedGuest } from "../base/ready.ts";
-import type { StateVersion } from "../base/state-version.ts";
+import { type StateVersion, versionAfterRename } from "../base/state-version.ts";
 import type { LateWrites } from "../base/store-report.ts";
 import { bothPassed, type Deadline, eitherPassed, type Now } from "../base/time.ts";
 import type {
@@ -184,6 +184,8 @@ export const productionRules = Object.freeze({
   /** A resource claim is free once the register of the guest that holds it names another run, or none. */
   isMarkFree: (runName: string, guest: RegisterValue | undefined): boolean =>
     guest === undefined || guest.owner === null || guest.run.name !== runName,
+  /** A claim is written only with the UUID that its guest is promised with by then. */
+  claimsPromisedUuid: (hasPromisedUuid: boolean): boolean => hasPromisedUuid,
   /** A disk's former hosts are fenced from it even if they used it for a guest of another name. */
   remembersFormerName: (fencesDisks: boolean): boolean => fencesDisks,
   /** A failover inherits the list of hosts that the previous owner had not yet fenced from the disks. */
@@ -197,6 +199,8 @@ export const productionRules = Object.freeze({
 
   /** A claim keeps the state version that it finds in the register. */
   inheritedVersion: (found: StateVersion | undefined): StateVersion | undefined => found,
+  /** A renamed guest requires the record of its former name, even if its new name's register has a higher version. */
+  versionAfterRename,
   /**
    * A claim's epoch exceeds that of every known record, even if the registers were lost. Otherwise successive owners
    * would record under one epoch, and a fenced owner's record could outrank its successor's.
