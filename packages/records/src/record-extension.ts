@@ -89,7 +89,7 @@ export interface RecordExtension {
   readonly unopened?: readonly string[];
   /** The disks that policy has taken from the guest since its last run. Releases up to 0.4.0 ignore this list. */
   readonly detached?: readonly string[];
-  /** The last disks that the guest has had and left, other than merged overlays. Release 0.5.0 only keeps the list. */
+  /** The first and the last disks that the guest has left, other than merged overlays. Release 0.5.0 only keeps the list. */
   readonly formerDisks?: readonly string[];
   /** The block jobs that can switch a shared disk to another image, other than those of Berth's own jobs. */
   readonly switching?: readonly DiskSwitch[];
@@ -126,6 +126,11 @@ export type ExtensionChange = { readonly [Key in keyof RecordExtension]?: Record
 
 /** Maximum length of the lists that would otherwise grow for as long as a guest exists. */
 export const rememberedMax = 16;
+
+/** Shortens a list to that length. Its first entry stays, because an unedited promise still describes that one. */
+export function firstAndLast<Entry>(list: readonly Entry[]): readonly Entry[] {
+  return list.filter((_, index) => index === 0 || index > list.length - rememberedMax);
+}
 
 /** Applies `change` to a copy of the record's extension. Drops empty values, so that equal records compare equal. */
 export function extended<Base extends { readonly guest: string; readonly extension?: RecordExtension }>(

@@ -65,3 +65,8 @@ export function idOf({ uuid, extension }: Pick<StateRecord, "uuid" | "extension"
   if (extension?.off === "deleted" && extension.deletedId !== undefined) return extension.deletedId;
   return extension?.id ?? `${uuid}.${extension?.deletedEpoch ?? 0}`;
 }
+
+/** Whether a domain of the record's name is another guest's, which was there before this one was given the name. */
+export function isPredecessor(record: StateRecord | undefined, domainUuid: string): boolean {
+  return record?.extension?.renamedFrom !== undefined && record.uuid !== domainUuid;
+}

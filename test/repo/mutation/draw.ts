@@ -12,14 +12,14 @@ export const defaultTargets = [
   "packages/claims/src/**/stop*.ts",
 ];
 
-/** The safety rules of volumes and backups, which the simulator does not run. Each of their mutants must be caught. */
+/** The safety rules of identities, volumes and backups. Each of their mutants must be caught. */
 export const ruleTargets = [
-  "packages/records/src/guest-id.ts",
+  "packages/records/src/identity/*.ts",
   "packages/records/src/replicas/volume-upkeep.ts",
   "packages/records/src/jobs/storage/{replica-repair,volume-removal}.ts",
-  "packages/records/src/start/{copy-check,outdated-copy,outlived-disks,switch-check}.ts",
+  "packages/records/src/start/{copy-check,identity-check,outdated-copy,outlived-disks,switch-check}.ts",
   "packages/claims/src/{base/shutdown-time,dead-man/switch-barriers}.ts",
-  "packages/records/src/backups/{retention,restore-rules}.ts",
+  "packages/records/src/backups/{backup-owners,retention,restore-rules}.ts",
 ];
 
 /** @param targets files, directories or globs, relative to `root` */

@@ -6,7 +6,7 @@ import { type HostId, versionHost } from "@berth/claims";
 import type { FoundDisk } from "../disks.ts";
 import { knownPlaces } from "../former-disks.ts";
 import type { DiskPorts } from "../ports.ts";
-import { type DisplacedGuest, rememberedMax } from "../record-extension.ts";
+import { type DisplacedGuest, firstAndLast } from "../record-extension.ts";
 import { idOf, type StateRecord, storageOf } from "../state-record.ts";
 import type { Task } from "../task.ts";
 import { displacedOf } from "./known-guests.ts";
@@ -26,10 +26,10 @@ export function displacedBy(next: Successor, last: StateRecord | undefined): rea
   const isWorthKeeping = (record: StateRecord) =>
     !continuesOn(placesOf(record)) || record.extension?.formerNames !== undefined;
   const added = last !== undefined && idOf(last) !== idOf(next) && isWorthKeeping(last) ? [summaryOf(last)] : [];
-  return [...(last === undefined ? [] : displacedOf(last)), ...added]
+  const all = [...(last === undefined ? [] : displacedOf(last)), ...added]
     .filter(({ id }) => id !== idOf(next))
-    .map((each) => ([...each.disks, ...each.firmware].some(isUsed) ? { ...each, wasUsed: true as const } : each))
-    .filter((_, index, { length }) => index === 0 || index > length - rememberedMax);
+    .map((each) => ([...each.disks, ...each.firmware].some(isUsed) ? { ...each, wasUsed: true as const } : each));
+  return firstAndLast(all);
 }
 
 /** Whether a later guest has written to a file of the displaced one. */

@@ -9,7 +9,15 @@ type Described = Pick<StateRecord, "guest" | "uuid" | "disks" | "extension">;
 /** Whether a domain with this UUID is the guest of the name's record. A running guest stays so whatever policy says. */
 export function continuesRecord(ports: MeaningPorts, last: StateRecord, uuid: string): boolean {
   if (last.uuid !== uuid || last.extension?.off === "deleted") return false;
-  return last.extension?.off === undefined || meantRecord(ports, last.guest) !== undefined;
+  return last.extension?.off === undefined || !mayBeSuccessor(ports, last);
+}
+
+/** Whether policy promises another guest under the record's name, and that one may have the same UUID. */
+function mayBeSuccessor(ports: MeaningPorts, { guest, uuid }: StateRecord): boolean {
+  if (meantRecord(ports, guest) !== undefined || (ports.wantedState(guest) ?? "removed") === "removed") return false;
+  const meaning = meaningOf(ports, guest);
+  const own = meaning.is === "known" ? meaning.guest.uuid : meaning.is === "new" ? meaning.uuid : undefined;
+  return (ports.promisedUuid(guest) ?? own ?? uuid) === uuid;
 }
 
 /** Decides whether the record that follows `last` is that of the same guest, or of another one. */

@@ -13,7 +13,7 @@ type Summary = DisplacedGuest & { readonly id: string };
 
 export interface KnownPorts {
   readonly self: string;
-  readonly records: Pick<RecordStore, "get" | "withUuid" | "formerlyNamed" | "displaced">;
+  readonly records: Pick<RecordStore, "get" | "guests" | "withUuid" | "formerlyNamed" | "displaced">;
 }
 
 export interface KnownGuest extends StateVersion {

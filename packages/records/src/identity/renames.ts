@@ -2,6 +2,7 @@
 
 import {
   compareStateVersions,
+  formerNameIn,
   type GuestId,
   isRecordCurrent,
   nextStateVersion,
@@ -21,8 +22,7 @@ import { type MeaningPorts, meaningOf, meantRecord } from "./promise-meaning.ts"
 import { hasRequiredRecord } from "./required-record.ts";
 
 export interface RenamePorts extends Pick<BasePorts, "self" | "guest">, MeaningPorts {
-  readonly records: MeaningPorts["records"] &
-    Pick<RecordStore, "offer" | "guests" | "isBeingWritten" | "withFirmwareAt">;
+  readonly records: MeaningPorts["records"] & Pick<RecordStore, "offer" | "isBeingWritten" | "withFirmwareAt">;
   recordChanged(guest: GuestId): void;
 }
 
@@ -89,14 +89,14 @@ export class Renames {
     const [meant, held] = [this.#elsewhere(name), ports.records.get(name)];
     const epoch = ports.guest(name)?.claim?.epoch ?? 0;
     if (meant?.record === undefined || held === undefined || idOf(held) === meant.id) return;
-    if (meant.state !== "displaced" && !this.#hasEnded(meant)) return;
+    if (meant.state !== "displaced" && !this.#hasEnded(meant, name)) return;
     yield* attempt(this.#store(this.#raised(meant, held, epoch), true));
   }
 
   /** Raises the guest's record above a version of its former name that its register names. The owner calls this. */
   *outrank(name: GuestId, required: StateVersion | undefined): Task {
     const ports = this.#ports;
-    const held = ports.records.get(name);
+    const held = meantRecord(ports, name);
     if (held === undefined || isRecordCurrent(held, required) || !hasRequiredRecord(ports, name, required)) return;
     const version = { ...nextStateVersion(held.host, 0, held, required), host: held.host };
     yield* attempt(this.#store({ ...held, ...version }, true));
@@ -138,9 +138,11 @@ export class Renames {
   }
 
   /** Whether the guest's last run under its former name is over, and this host has the record of that run. */
-  #hasEnded(guest: KnownGuest): boolean {
+  #hasEnded(guest: KnownGuest, name: GuestId): boolean {
     const view = this.#ports.guest(guest.name);
-    return typeof view?.claim?.owner !== "string" && isRecordCurrent(guest, view?.requiredRecord);
+    // A crash leaves a claim that nobody releases once its name is dropped. The new claim has taken the UUID from it.
+    const isTakenOver = formerNameIn(this.#ports.guest(name)?.record?.version)?.matches(guest.name) === true;
+    return (isTakenOver || typeof view?.claim?.owner !== "string") && isRecordCurrent(guest, view?.requiredRecord);
   }
 
   /** The copy keeps the host of the original, because that host has the guest's local disks. */
@@ -172,8 +174,10 @@ export class Renames {
     const [former, held, view] = [record as StoredRecord, ports.records.get(name), ports.guest(name)];
     if (held !== undefined && compareStateVersions(former, held) <= 0) return false;
     const required = view?.record?.version ?? view?.requiredRecord;
-    if (required?.epoch === former.epoch && required.host === former.host && !isRecordCurrent(held, required))
-      return true;
+    const isRequired =
+      formerNameIn(required)?.matches(former.guest) ??
+      (required?.epoch === former.epoch && required.host === former.host);
+    if (isRequired && !isRecordCurrent(held, required)) return true;
     if (former.extension === undefined || (state !== "displaced" && !this.#hasLeftName(former))) return false;
     const isRelated =
       held?.extension?.formerNames?.includes(former.guest) || former.extension.formerNames?.includes(name);

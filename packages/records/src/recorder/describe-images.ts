@@ -1,7 +1,7 @@
 /** Identifies the images below a guest's disks, and the overlays that it has left. */
 import { type FoundDisk, fingerprintOf, isFound, isSameDisk, sourceAt } from "../disks.ts";
 import type { DiskPorts } from "../ports.ts";
-import { type ExtensionChange, type RecordedBase, rememberedMax } from "../record-extension.ts";
+import { type ExtensionChange, firstAndLast, type RecordedBase, rememberedMax } from "../record-extension.ts";
 import { isSameValue } from "../same-value.ts";
 import type { RecordedDisk, StateRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
@@ -85,13 +85,16 @@ export function* describeImages(
   const gone = (held?.disks ?? []).flatMap((disk) =>
     chainOf(disk).some((each) => used.has(each)) ? [] : disk.source.place,
   );
-  const formerDisks = [...new Set([...(held?.extension?.formerDisks ?? []), ...gone])].filter(
+  // Policy may still name the image on which the guest has begun.
+  const isWritten = (place: string) => held?.extension?.bases?.some((base) => base.path === place && base.isWritten);
+  const first = (held?.disks ?? []).flatMap(({ backing }) => backing.findLast(isWritten) ?? []);
+  const formerDisks = [...new Set([...(held?.extension?.formerDisks ?? []), ...first, ...gone])].filter(
     (place) => !used.has(place),
   );
   return {
     change: {
       bases,
-      formerDisks: formerDisks.slice(-rememberedMax),
+      formerDisks: firstAndLast(formerDisks),
       backupFiles,
       retired,
       mounts: Object.fromEntries(mounts),

@@ -13,7 +13,7 @@ import { hasRequiredRecord } from "../identity/required-record.ts";
 import { type ExtensionChange, extended, type OffState } from "../record-extension.ts";
 import { Refusal } from "../refusal.ts";
 import { outlivedDisks } from "../start/outlived-disks.ts";
-import { idOf, type StoredRecord } from "../state-record.ts";
+import { idOf, isPredecessor, type StoredRecord } from "../state-record.ts";
 import { attempt, run, sleep, type Task, type TaskQueues } from "../task.ts";
 import { uuidIn } from "../written-disks.ts";
 import { type Content, describe } from "./describe.ts";
@@ -316,9 +316,10 @@ export class HomeRecorder {
   }
 
   /** Reads the inactive definition. A renamed guest is defined under its former name until its next start. */
-  *#definitionOf({ guest, uuid, extension }: StoredRecord): Task<{ name: GuestId; inactive?: string | undefined }> {
+  *#definitionOf(held: StoredRecord): Task<{ name: GuestId; inactive?: string | undefined }> {
+    const { guest, uuid, extension } = held;
     const inactive = yield* this.#ports.definition(guest, "inactive");
-    if (inactive !== undefined) return { name: guest, inactive };
+    if (inactive !== undefined && !isPredecessor(held, uuidIn(inactive))) return { name: guest, inactive };
     for (const name of extension?.formerNames ?? []) {
       const xml = this.#ports.isActive(name) ? undefined : yield* this.#ports.definition(name, "inactive");
       if (xml !== undefined && uuidIn(xml) === uuid) return { name, inactive: withDomainName(xml, guest) };

@@ -1,5 +1,9 @@
-import { type GuestId, isRecordCurrent, versionHost } from "@berth/claims";
+import { formerNameIn, type GuestId, isRecordCurrent, type StateVersion, versionHost } from "@berth/claims";
+import { type MeaningPorts, meantRecord } from "../identity/promise-meaning.ts";
+import { hasRequiredRecord } from "../identity/required-record.ts";
+import { isPredecessor, type StateRecord } from "../state-record.ts";
 import { all, attempt, type Task, unwrap } from "../task.ts";
+import { uuidIn } from "../written-disks.ts";
 import type { Definitions } from "./describe.ts";
 import type { HomePorts } from "./home-recorder.ts";
 import type { RecordWriter } from "./record-writer.ts";
@@ -17,7 +21,7 @@ export interface OwnedDefinitions extends Definitions {
 }
 
 interface Dependencies {
-  readonly ports: Pick<HomePorts, "self" | "guest" | "records" | "definition" | "hasMemory" | "isActive">;
+  readonly ports: MeaningPorts & Pick<HomePorts, "guest" | "definition" | "hasMemory" | "isActive">;
   readonly writer: Pick<RecordWriter, "isSuperseded">;
   readonly gate: { awaitsEndOfRun(guest: GuestId): boolean };
 }
@@ -39,10 +43,10 @@ export function* readDefinitions(
   const isOwn = held?.host === versionHost(ports.self);
   if (!isStart && writer.isSuperseded(guest, epoch)) return undefined;
   if (!isLive) {
-    const isSettled = isOwn && held.applied && isRecordCurrent(held, view.record?.version);
+    const isSettled = isOwn && held.applied && isRequired(ports, held, view.record?.version);
     // A restarted agent may have lost its last record. Any record of its own under this claim shows that the guest
-    // ran here, even one that a peer has sent back, unless it only marks a replica before the start.
-    const ranHere = isOwn && held.epoch === epoch && (held.applied || held.replicas === undefined);
+    // ran here, even one that a peer has sent back, unless it only marks a replica, or gives the guest its name, before the start.
+    const ranHere = isOwn && held.epoch === epoch && !isCopy(held) && (held.applied || held.replicas === undefined);
     const hasRun = occasion === "end of run" || (occasion === "stop" && ranHere);
     if (!isSettled && !hasRun) return undefined;
     // Use the recorded definition, because neither the frozen process nor its lost disks would respond.
@@ -50,7 +54,7 @@ export function* readDefinitions(
     const read = yield* attempt(ports.definition(guest, "inactive"));
     // The last firmware state is worth recording even if the hypervisor has stopped responding.
     const inactive = !read.ok && isSettled && occasion !== "change" ? held.xml : unwrap(read);
-    if (inactive === undefined) return undefined;
+    if (inactive === undefined || (!hasRun && isPredecessor(held, uuidIn(inactive)))) return undefined;
     // A change that was queued while the guest ran is recorded before its stop.
     const hasRunSince = hasRun || gate.awaitsEndOfRun(guest);
     return { epoch, isLive, inactive, active: isSettled ? undefined : inactive, hasRunSince };
@@ -60,6 +64,17 @@ export function* readDefinitions(
   const running = /^<domain\b[^>]*\sid=/.test(active ?? "") ? active : undefined;
   if (running === undefined && !isOwn && ports.hasMemory(guest)) return undefined;
   return inactive === undefined ? undefined : { epoch, isLive, inactive, active: running, hasRunSince: true };
+}
+
+function isCopy({ extension }: StateRecord): boolean {
+  return extension?.renamedFrom !== undefined || extension?.isReturning === true;
+}
+
+/** A new version replaces the one in the register, which after a rename may be all that names the guest's record. */
+function isRequired(ports: MeaningPorts, held: StateRecord, required: StateVersion | undefined): boolean {
+  if (!isRecordCurrent(held, required)) return false;
+  if (formerNameIn(required) === undefined) return true;
+  return meantRecord(ports, held.guest) !== undefined && hasRequiredRecord(ports, held.guest, required);
 }
 
 /** Whether the guest's process here is current. A paused one in phase `starting` may be stale and soon destroyed. */

@@ -17,7 +17,7 @@ import { Refusal } from "../refusal.ts";
 import { isSameValue } from "../same-value.ts";
 import { finishedSwitches, showsMerge } from "../start/switch-check.ts";
 import type { RecordedFirmware, StateRecord } from "../state-record.ts";
-import { attempt, run, type Task, TaskQueues, within } from "../task.ts";
+import { attempt, run, sleep, type Task, TaskQueues, within } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { type Content, describe } from "./describe.ts";
 import type { RunningJobs } from "./describe-images.ts";
@@ -61,6 +61,7 @@ export const recorderTickMs = 30_000;
 /** Delay before recording, since changes come in bursts. */
 const debounceMs = 20;
 const concurrency = 8;
+const lostRecordMs = 10_000;
 /** The release of a stopped guest waits this long for the last sizes of its disks, whose storage may hang. */
 const finalSizesMs = 2_000;
 
@@ -81,11 +82,13 @@ export class Recorder {
   readonly #origins = new Map<GuestId, "start" | "migration">();
   /** A token for each guest's latest block commit, kept until the resulting disks are recorded. */
   readonly #merged = new Map<GuestId, object>();
+  readonly #beganMs: number;
   #workers = 0;
   #isStopped = false;
 
   constructor(ports: RecorderPorts) {
     this.#ports = ports;
+    this.#beganMs = ports.nowMs();
     const report = (guest: GuestId, error: unknown) => this.#report(guest, error);
     this.#writer = new RecordWriter(ports, {
       isStopped: () => this.#isStopped,
@@ -259,6 +262,7 @@ export class Recorder {
   }
 
   *#record(guest: GuestId, occasion: Occasion): Task {
+    if (occasion === "change") yield* this.#awaitLostRecord(guest);
     const merged = this.#merged.get(guest);
     const found = yield* readDefinitions(
       { ports: this.#ports, writer: this.#writer, gate: this.#gate },
@@ -307,6 +311,14 @@ export class Recorder {
       this.#inputs.delete(guest);
       throw error;
     }
+  }
+
+  /** A restarted agent that has lost a running guest's record gives its peers time to return it, with the guest's id. */
+  *#awaitLostRecord(guest: GuestId): Task {
+    const ports = this.#ports;
+    const isLost = () =>
+      ports.isActive(guest) && ports.records.get(guest) === undefined && ports.guest(guest)?.record !== undefined;
+    while (isLost() && !this.#isStopped && ports.nowMs() < this.#beganMs + lostRecordMs) yield* sleep(ports, 100);
   }
 
   /** Reads no barrier at the end of a run that this agent has watched, because its storage may hang. */

@@ -28,8 +28,6 @@ export interface StartFacts {
 
 export function staleRecord(held: StateVersion | undefined, required: StateVersion | undefined): string | undefined {
   if (isRecordCurrent(held, required)) return undefined;
-  if (required?.host.startsWith("/"))
-    return `it has had the name ${required.host.slice(1)}, and the last record of that name has not reached this host`;
   return `its last state was recorded on ${required?.host}, and that record has not reached this host`;
 }
 

@@ -3,7 +3,7 @@ import { type GuestId, versionHost } from "@berth/claims";
 import { operands } from "@berth/model";
 import { guestsNamed } from "../identity/known-guests.ts";
 import { type MeaningPorts, meaningOf, meantRecord } from "../identity/promise-meaning.ts";
-import { idOf } from "../state-record.ts";
+import { idOf, isPredecessor } from "../state-record.ts";
 
 export interface DefinedDomain {
   readonly name: string;
@@ -42,7 +42,8 @@ export function leftoversOf(ports: LeftoverPorts, guest: GuestId): Leftovers {
     .filter(
       (domain) =>
         domain.name !== guest ||
-        (domain.uuid !== uuid && (stated !== undefined || !isHome || record?.applied === false)),
+        (domain.uuid !== uuid &&
+          (stated !== undefined || !isHome || record?.applied === false || isPredecessor(record, domain.uuid))),
     );
   const superseded = conflicting.filter((domain) => {
     if (domain.name === guest)

@@ -1,18 +1,15 @@
 /** The short waits of a start for records that other hosts have. */
 
-import { type GuestId, type HostId, type StateVersion, versionHost } from "@berth/claims";
-import type { KnownPorts } from "../identity/known-guests.ts";
+import { formerNameIn, type GuestId, type HostId, type StateVersion, versionHost } from "@berth/claims";
+import type { MeaningPorts } from "../identity/promise-meaning.ts";
 import { hasRequiredRecord } from "../identity/required-record.ts";
-import type { BasePorts, PolicyPorts } from "../ports.ts";
+import type { BasePorts } from "../ports.ts";
 import { Refusal } from "../refusal.ts";
 import type { StoredRecord } from "../state-record.ts";
 import { sleep, type Task } from "../task.ts";
 import { staleRecord } from "./data-check.ts";
 
-export interface WaitPorts
-  extends Pick<BasePorts, "self" | "log" | "nowMs" | "after">,
-    Pick<PolicyPorts, "wantedState"> {
-  readonly records: KnownPorts["records"];
+export interface WaitPorts extends Pick<BasePorts, "log" | "nowMs" | "after">, MeaningPorts {
   readonly recordExchange: { request(guests: readonly GuestId[]): void };
   reachablePeers(): readonly HostId[];
 }
@@ -31,13 +28,21 @@ export function* awaitRecords(
   const { records, recordExchange } = ports;
   const stale = () =>
     [...required].flatMap(([guest, version]) => {
-      const why = hasRequiredRecord(ports, guest, version) ? undefined : staleRecord(records.get(guest), version);
+      const why = hasRequiredRecord(ports, guest, version) ? undefined : whyStale(records.get(guest), version);
       return why === undefined ? [] : [[guest, why] as const];
     });
-  if (stale().length > 0) recordExchange.request(stale().map(([guest]) => guest));
+  const names = stale().flatMap(([guest]) => [guest, formerNameIn(required.get(guest))?.name ?? []].flat());
+  if (names.length > 0) recordExchange.request(names);
   for (let waitedMs = 0; stale().length > 0 && waitedMs < recordWaitMs; waitedMs += recordPollMs)
     yield* sleep(ports, recordPollMs);
   return new Map(stale());
+}
+
+function whyStale(held: StateVersion | undefined, required: StateVersion | undefined): string | undefined {
+  const former = formerNameIn(required);
+  if (former === undefined) return staleRecord(held, required);
+  const names = former.alsoOwn ? "that name or of its new one" : "that name";
+  return `it has had the name ${former.name}, and the last record of ${names} has not reached this host`;
 }
 
 /**

@@ -45,10 +45,7 @@ export interface StartCheckPorts
     ChainPorts,
     Pick<DiskPorts, "inspectFirmware" | "imageDigest" | "readImage">,
     LeftoverPorts {
-  readonly records: WaitPorts["records"] &
-    ChainPorts["records"] &
-    MetadataPorts["records"] &
-    LeftoverPorts["records"] & { readonly guests: readonly GuestId[] };
+  readonly records: WaitPorts["records"] & ChainPorts["records"] & MetadataPorts["records"] & LeftoverPorts["records"];
 
   readonly localStates: { obstacles(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, string>> };
 

@@ -92,10 +92,10 @@ export class StartSequence {
     const { startCheck, recorder } = ports;
     yield* this.#completeReturn(guest);
     const isDue = () => startCheck.recordOf(guest) !== undefined && recorder.home.isOffAtHome(guest);
-    if (!isDue() || (yield* this.#hasOwnDomain(guest))) return undefined;
+    if (!isDue() || (yield* this.#ownDefinition(guest)) !== undefined) return undefined;
     yield* this.#renameLeftovers(guest);
     yield* recorder.home.record(guest);
-    if (yield* this.#hasOwnDomain(guest)) return undefined;
+    if ((yield* this.#ownDefinition(guest)) !== undefined) return undefined;
     // The home records whichever images the definition names, so other images would become the guest's state.
     const obstacle = (yield* startCheck.dataObstacles([guest])).get(guest);
     const record = startCheck.recordOf(guest);
@@ -119,10 +119,10 @@ export class StartSequence {
   }
 
   /** An earlier guest may have left a domain under the name that this one has been given. */
-  *#hasOwnDomain(guest: GuestId): Task<boolean> {
+  *#ownDefinition(guest: GuestId): Task<string | undefined> {
     const xml = yield* this.#ports.definitionOf(guest);
     const { superseded } = this.#ports.startCheck.leftovers(guest);
-    return xml !== undefined && !superseded.some(({ name, uuid }) => name === guest && uuid === uuidIn(xml));
+    return xml && superseded.some(({ name, uuid }) => name === guest && uuid === uuidIn(xml)) ? undefined : xml;
   }
 
   *#start(guest: GuestId, required: StateVersion | undefined, acquire: Acquire, start: () => Task): Task {
@@ -155,7 +155,7 @@ export class StartSequence {
     const record = startCheck.recordOf(guest);
     // The host that made the record may have a newer definition than it could record before a crash.
     const mayBeNewer = record?.applied === true || startCheck.hasSurvivingDomain?.(guest) === true;
-    const own = mayBeNewer ? yield* ports.definitionOf(guest) : undefined;
+    const own = mayBeNewer ? yield* this.#ownDefinition(guest) : undefined;
     const verdict = yield* startCheck.checkData(guest, required, own, acquire, true);
     const current = startCheck.recordOf(guest);
     // Start over if a newer record arrived during the check, or one whose home has not been asked yet.

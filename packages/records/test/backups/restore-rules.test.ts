@@ -1,6 +1,8 @@
 import { describe, expect, test } from "vitest";
-import type { Catalog } from "../../src/backups/catalog.ts";
+import type { Backup, Catalog } from "../../src/backups/catalog.ts";
 import {
+  type BackupChoice,
+  backupsNamed,
   chooseBackup,
   type FirmwareFacts,
   firmwareMisfit,
@@ -95,6 +97,48 @@ describe("a restore", () => {
     expect(
       chosen(catalogOf([backup(2)], { unreadable: [{ uuid: "v", name: nameOf(3), createdMs: timeOf(3) }] })),
     ).toEqual([2, true]);
+  });
+});
+
+describe("a restore of a name that several guests have had", () => {
+  const of = (owner: string | null, day: number, more: Partial<Backup> = {}) =>
+    backup(day, undefined, { owner, ...more });
+  const [gone, renamed] = [{ identity: undefined }, { identity: undefined, presentIds: new Set(["u.crm"]) }];
+  const doubt = "may be of another guest that has had the name db";
+
+  test.each<[string, Backup[], Partial<BackupChoice>, [number, boolean] | string]>([
+    ["takes the present guest's", [of("u.db", 1), of("u.x", 2)], {}, [1, true]],
+    ["does not reach back to an earlier guest", [of("u.x", 1), of("u.db", 3)], { atMs: timeOf(2) }, "no such backup"],
+    ["takes the last former guest's", [of("u.x", 1), of("u.y", 2)], gone, [2, false]],
+    ["prefers a former guest to a renamed one", [of("u.x", 1), of("u.crm", 2)], renamed, [1, false]],
+    ["offers a renamed guest's if there is no other", [of("u.crm", 2)], renamed, [2, false]],
+    ["takes the guest of a part of an id", [of("u.first", 1), of("u.db", 2)], { id: "fir" }, [1, false]],
+    ["takes the guest of a whole id that another extends", [of("u.1", 1), of("u.1.2", 2)], { id: "u.1" }, [1, false]],
+    ["refuses an ambiguous part", [of("u.x1", 1), of("u.x2", 2)], { id: "x" }, "more than one guest named db has"],
+    ["refuses an unknown id", [of("u.db", 1), of(null, 2)], { id: "x" }, "no guest named db has the id x"],
+    ["refuses a backup in doubt", [of(null, 1)], {}, doubt],
+    ["refuses to skip a newer one in doubt", [of("u.db", 1), of(null, 2)], {}, doubt],
+    ["refuses to skip it for a former guest", [of("u.x", 1), of(null, 2)], gone, doubt],
+    ["names one in doubt if the guest has none that early", [of(null, 1), of("u.db", 3)], { atMs: timeOf(1) }, doubt],
+    ["ignores an older one in doubt", [of(null, 1), of("u.db", 2)], {}, [2, true]],
+    ["ignores one in doubt after the given time", [of("u.db", 1), of(null, 3)], { atMs: timeOf(2) }, [1, true]],
+    ["ignores one in doubt if the guest is given", [of("u.db", 1), of(null, 2)], { id: "db" }, [1, true]],
+    ["takes one in doubt by its name", [of("u.db", 1), of(null, 2)], { name: nameOf(2) }, [2, false]],
+  ])("%s", (_, backups, choice, expected) => {
+    const choose = () => chooseBackup(catalogOf(backups), { guest: "db", identity: db, ...choice });
+    if (typeof expected === "string") expect(choose).toThrow(expected);
+    else expect([choose().backup.serial, choose().isOwn]).toEqual(expected);
+  });
+
+  test.each<[string, Partial<BackupChoice>, number[]]>([
+    ["its present guest", { identity: db }, [3, 2, 1]],
+    ["a guest that knows only its tag", { identity: { id: "v", uuid: "v" } }, [4, 2, 1]],
+    ["an earlier guest", { earlierIds: ["v.1"] }, [4, 2, 1]],
+    ["no known guest", {}, [2, 1]],
+  ])("lists the backups that its guests have under other names, with %s", (_, choice, serials) => {
+    const elsewhere = ["u.x", "u.db", "v.1", null].map((owner, index) => of(owner, index + 2, { guest: "crm" }));
+    const named = backupsNamed(catalogOf([of("u.x", 1), ...elsewhere]), { guest: "db", ...choice });
+    expect(named.map(({ serial }) => serial)).toEqual(serials);
   });
 });
 

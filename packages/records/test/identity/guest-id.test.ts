@@ -2,10 +2,10 @@ import { describe, expect, test } from "vitest";
 import { continuesRecord, identify } from "../../src/identity/guest-id.ts";
 import { extended, type RecordExtension } from "../../src/record-extension.ts";
 import { idOf, type StateRecord, type StoredRecord } from "../../src/state-record.ts";
-import { file, running, stopped } from "../recorder/recorded-guest.ts";
+import { chain, file, running, stopped } from "../recorder/recorded-guest.ts";
 import { domainXml, recordingHost } from "../recorder/recording-host.ts";
-import { disk as anyDisk, uuid } from "../start/fixtures.ts";
-import { guest, identityHost, type Promised, succession } from "./identity-host.ts";
+import { disk as anyDisk, record as anyRecord, uuid } from "../start/fixtures.ts";
+import { guest, type HostFacts, identityHost, type Promised, succession } from "./identity-host.ts";
 
 const disk = (place: string, ids = [place]) => anyDisk(place, { ids, shared: true });
 const record = (extension: RecordExtension, disks = [disk("/a")], uuid = "u") =>
@@ -77,11 +77,26 @@ describe("the next record", () => {
   });
 });
 
-test.each([
-  ["is stopped", record({ off: "stopped" }), true],
-  ["is deleted", record({ off: "deleted" }), false],
-])("a domain continues the record of an unpromised name or not whose guest %s", (_, last, expected) => {
-  expect(continuesRecord(hostWith(last, undefined), last, "u")).toBe(expected);
+const stoppedGuest = record({ id: "u.old", off: "stopped" });
+const renamed = guest("crm", "u.old", { formerNames: ["db"], renamedFrom: "db" }, { disks: [disk("/a")] });
+
+test.each<[string, StoredRecord[], HostFacts["policy"], boolean]>([
+  ["is promised", [stoppedGuest], { db: {} }, true],
+  ["is deleted", [record({ off: "deleted" })], {}, false],
+  ["is running, and its UUID is promised for another", [present], { db: { id: "u.other" } }, true],
+  ["is stopped, and its UUID is promised for another", [stoppedGuest], { db: { id: "u.other" } }, false],
+  ["is stopped, and its name is promised with another UUID", [stoppedGuest], { db: { id: "v" } }, true],
+  ["is renamed", [stoppedGuest, renamed], { crm: { id: "u" } }, true],
+  ["is renamed, and a new guest has its name", [stoppedGuest, renamed], { crm: { id: "u" }, db: {} }, true],
+  ["is removed, and a new guest has its name", [removed], { db: { disks: ["/c"] } }, false],
+  [
+    "has displaced one with another UUID that returns",
+    [extended(reused, { off: "stopped" })],
+    { db: { disks: ["/first"] } },
+    true,
+  ],
+])("a domain with a record's UUID continues it or not if its guest %s", (_, records, policy, expected) => {
+  expect(continuesRecord(identityHost({ records, policy }), records[0] as StoredRecord, "u")).toBe(expected);
 });
 
 test("a record of an earlier release has an id that changes with each deletion", () => {
@@ -145,4 +160,40 @@ test.each([
   poll("off");
   expect(() => finish(recorder.home.recordFirst("db1", 0))).toThrow(refusal);
   expect(records.guests).toEqual([]);
+});
+
+describe("a restarted owner that has lost its running guest's record", () => {
+  const lost = () => {
+    const host = recordingHost();
+    host.world.view = {
+      ...host.world.view,
+      record: { version: { epoch: 4, serial: 1, host: "h1" }, isPending: false },
+    };
+    host.poll();
+    host.advance(5_000);
+    return host;
+  };
+
+  test("keeps the id if a peer returns the record", () => {
+    const { records, finish, settle } = lost();
+    finish(records.offer(anyRecord({ epoch: 4, xml: domainXml(), extension: { id: `${uuid}.first` } })));
+    settle();
+    expect(records.get("db1")).toMatchObject({ serial: 2, extension: { id: `${uuid}.first` } });
+  });
+
+  test("records it after ten seconds otherwise", () => {
+    const { records, advance } = lost();
+    advance(5_000);
+    expect(records.get("db1")?.serial).toBe(2);
+  });
+});
+
+test("a guest's former disks include the image below its snapshots, and the first one through many moves", () => {
+  const { world, use, extension } = running();
+  use(chain("/vm/overlay", "/vm/db"));
+  for (let count = 0; count < 20; count += 1) {
+    world.files.set(`/vm/${count}`, file(`${count}`));
+    use(chain(`/vm/${count}`));
+  }
+  expect(extension()?.formerDisks).toEqual(["/vm/db", ...Array.from({ length: 15 }, (_, index) => `/vm/${index + 4}`)]);
 });

@@ -79,7 +79,9 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     ...plainPolicy,
     self: "h1",
     records,
-    guest: (guest) => world.others.get(guest)?.view ?? (world.view as GuestView),
+    guest: (guest) =>
+      world.others.get(guest)?.view ??
+      ((guest === "db1" ? world.view : { ...world.view, record: undefined }) as GuestView),
     standing: () => ({ config: { number: 1 } as Configuration, leaseRemainingMs: world.leaseRemainingMs }),
     handle(event) {
       if (event.kind === "recording") seen.awaits = event.awaits;

@@ -1,7 +1,9 @@
+import { versionAfterRename, versionUnder } from "@berth/claims";
 import { describe, expect, test } from "vitest";
 import { extended } from "../../src/record-extension.ts";
 import type { StoredRecord } from "../../src/state-record.ts";
 import { succession } from "../identity/identity-host.ts";
+import { domainXml, recordingHost } from "../recorder/recording-host.ts";
 import { disk, tpm, uuid } from "./fixtures.ts";
 import { definition, onDisk, present, startingHost } from "./starting-host.ts";
 
@@ -139,4 +141,50 @@ describe("a guest that release 0.5.0 has displaced", () => {
     start();
     expect(seen.steps.slice(-3)).toEqual(["define /vm/db", "converge", "start /vm/db"]);
   });
+});
+
+describe("a guest that is renamed on its home, where another guest's domain has its new name", () => {
+  const extension = { formerNames: ["old"], renamedFrom: "old", formerUuids: ["clone"] };
+  const leftover = clone.xml.replace("</name>", "</name><uuid>clone</uuid>");
+
+  test.each([uuid, undefined])("starts from its record if policy states the UUID %s", (stated) => {
+    const { world, start, seen } = startingHost(onDisk({ host: "h2", applied: true, extension }));
+    Object.assign(world, { uuid: stated, defined: leftover, inactive: [{ name: "db1", uuid: "clone" }] });
+    start();
+    expect(seen.steps).toEqual(["undefine db1", "define /vm/db", "converge", "start /vm/db"]);
+  });
+
+  test.each([true, false])("is not recorded from that domain (owned: %s)", (isOwned) => {
+    const held = onDisk({ epoch: 4, applied: true, extension: { ...extension, off: "stopped" } });
+    const { world, poll, change, advance, records } = recordingHost([held]);
+    Object.assign(world, { wanted: "down", inactive: leftover }, !isOwned && { view: { owned: false } });
+    poll("off");
+    change();
+    advance(1_000);
+    expect(records.get("db1")).toMatchObject({ uuid, disks: held.disks });
+  });
+});
+
+test("the owner does not replace a version that a rename requires by that of the name's earlier guest", () => {
+  const held = { ...clone, epoch: 3, applied: true, xml: domainXml().replace(uuid, "clone") };
+  const { world, poll, change, seen } = recordingHost([held]);
+  const version = versionAfterRename(held, versionUnder("old", { epoch: 2, serial: 1, host: "h2" }));
+  world.view = { ...world.view, record: { version, isPending: false } };
+  Object.assign(world, { promisedUuid: uuid, inactive: held.xml });
+  poll("off");
+  change();
+  expect(seen.recorded).toEqual([]);
+});
+
+test("a start asks the peers for the former name's record that its register requires", () => {
+  const { start, seen } = startingHost();
+  expect(() => start(versionUnder("old", clone))).toThrow("it has had the name old, and the last record of that name");
+  expect(seen.requests[0]).toBe("db1,old");
+});
+
+test("a restarted owner does not record its successor's firmware state for a guest that has yet to return", () => {
+  const held = onDisk({ epoch: 4, ...keys("own"), extension: { off: "wanted", isReturning: true } });
+  const { poll, records } = recordingHost([held]);
+  poll("off");
+  expect(records.get("db1")).toEqual(held);
 });
