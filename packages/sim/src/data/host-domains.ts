@@ -3,11 +3,12 @@
 import type { RequirementPorts } from "@berth/records/readiness/readiness-check";
 import type { Task } from "@berth/records/task";
 import { immediately } from "@berth/records/task";
+import { uuidIn } from "@berth/records/written-disks";
 import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
 import { drbdDevice } from "../replicas/drbd-host.ts";
 import { uuidOf } from "../world/guest-uuid.ts";
 import { definitionIn, domainText } from "./domain-text.ts";
-import { chainOf, type GuestData } from "./guest-data.ts";
+import { chainOf, type Definition, type GuestData } from "./guest-data.ts";
 import { nvramOf } from "./host-files.ts";
 import type { PortCalls } from "./port-calls.ts";
 import { PortError } from "./port-error.ts";
@@ -15,12 +16,17 @@ import { PortError } from "./port-error.ts";
 const readMs = 1;
 const defineMs = 5;
 
-export function domainPorts(machine: ProcessHost, ports: HostPorts, calls: PortCalls) {
+export function domainPorts(
+  machine: ProcessHost,
+  ports: HostPorts,
+  calls: PortCalls,
+  promisedUuid: (guest: string) => string | undefined,
+) {
   const { node, hypervisor } = machine;
-  const uuids = new Map([...ports.data].map(([guest, { name }]) => [guest, uuidOf(name)]));
+  const { data: guests } = ports;
 
   function dataOf(guest: string): GuestData {
-    const data = ports.data.get(guest);
+    const data = guests.on(node, guest);
     if (data === undefined) throw new TypeError(`the data of ${guest} is not modeled`);
     return data;
   }
@@ -37,7 +43,7 @@ export function domainPorts(machine: ProcessHost, ports: HostPorts, calls: PortC
     const definition = data.on(node).definitions.get(guest);
     if (definition === undefined) return undefined;
     const device = ports.mirrors.has(guest) ? drbdDevice(guest) : undefined;
-    const domain = { ...definition, name: guest, uuid: uuids.get(guest) ?? "", nvram: nvramOf(data), device };
+    const domain = { ...definition, name: guest, uuid: uuidOf(data.name), nvram: nvramOf(data), device };
     const process = which === "active" ? hypervisor.processes.get(guest) : undefined;
     if (process === undefined) return domainText(domain);
     const { path, backing } = data.imageOf(node, process);
@@ -45,19 +51,45 @@ export function domainPorts(machine: ProcessHost, ports: HostPorts, calls: PortC
     return domainText({ ...domain, path, running });
   }
 
+  function definedUuid(guest: string): string | undefined {
+    const data = guests.isReused(guest) ? dataOf(guest) : undefined;
+    return data?.on(node).definitions.has(guest) === true ? uuidOf(data.name) : undefined;
+  }
+
+  function promisedData(guest: string): GuestData {
+    return guests.withUuid(promisedUuid(guest) ?? "") ?? dataOf(guest);
+  }
+
+  function define(guest: string, data: GuestData, definition: Definition): void {
+    guests.claimDomain(node, guest, data);
+    data.define(node, guest, definition);
+  }
+
+  /** A promise that states no UUID takes whichever domain has its name. */
   function defineIfMissing(guest: string): void {
-    const data = dataOf(guest);
-    if (!data.on(node).definitions.has(guest)) data.define(node, guest, data.promised);
+    const data = promisedData(guest);
+    const defining = guests.statement(guest, uuidOf(data.name)) === "disk" ? dataOf(guest) : data;
+    if (!defining.on(node).definitions.has(guest)) define(guest, data, data.promised);
+  }
+
+  function inactiveDomains(guest: string, uuid: string) {
+    const domains = guests.isReused(guest)
+      ? guests.reusedNames.flatMap((name) => {
+          const defined = definedUuid(name);
+          return defined !== undefined && (name === guest || defined === uuid) ? { name, uuid: defined } : [];
+        })
+      : [...dataOf(guest).on(node).definitions.keys()].map((name) => ({ name, uuid }));
+    return domains.filter(({ name }) => !hypervisor.processes.has(name));
   }
 
   const shortfallsOf = (guest: string) => [
-    ...(dataOf(guest).on(node).lacks > 0 ? [{ why: "its bridge is missing" }] : []),
+    ...(promisedData(guest).on(node).lacks > 0 ? [{ why: "its bridge is missing" }] : []),
     ...(ports.mirrors.has(guest) && ports.mirrors.get(guest)?.on(node) === undefined
       ? [{ why: `its disk ${drbdDevice(guest)} is missing`, source: drbdDevice(guest), disk: "vdb" }]
       : []),
   ];
   // In a small fleet, each guest is checked as if it had a mount of its own.
-  const mountsMax = ports.data.size > 16 ? 4 : 16;
+  const mountsMax = guests.first.size > 16 ? 4 : 16;
   const requirements: RequirementPorts = {
     hypervisorOf: () => "kvm",
     groupsOf: (guests) =>
@@ -70,13 +102,11 @@ export function domainPorts(machine: ProcessHost, ports: HostPorts, calls: PortC
   };
   return {
     requirements,
-    inactiveDomains: (guest: string, uuid: string) =>
-      [...dataOf(guest).on(node).definitions.keys()]
-        .filter((name) => !hypervisor.processes.has(name))
-        .map((name) => ({ name, uuid })),
+    inactiveDomains,
+    definedUuid,
     removeDefinition: ({ name }: { readonly name: string }) =>
       callLibvirt(defineMs, () => {
-        if (!hypervisor.processes.has(name)) dataOf(name).on(node).definitions.delete(name);
+        if (!hypervisor.processes.has(name)) guests.undefine(node, name);
       }),
     // The model has no snapshot metadata and no block jobs. The differential test covers them on real libvirt.
     readHistory: () => immediately(() => undefined),
@@ -86,7 +116,7 @@ export function domainPorts(machine: ProcessHost, ports: HostPorts, calls: PortC
     definition: (guest: string, which: "active" | "inactive") => callLibvirt(readMs, () => textOf(guest, which)),
     definitionOf: (guest: string) => callLibvirt(readMs, () => textOf(guest, "inactive")),
     define: (guest: string, xml: string) =>
-      callLibvirt(defineMs, () => dataOf(guest).define(node, guest, definitionIn(xml))),
+      callLibvirt(defineMs, () => define(guest, guests.withUuid(uuidIn(xml)) ?? dataOf(guest), definitionIn(xml))),
     // Policy never changes a definition, so convergence only has to create a missing one.
     converge: (guest: string) => callLibvirt(defineMs, () => defineIfMissing(guest)),
   };

@@ -8,7 +8,7 @@ import { immediately, sleep, type Task } from "@berth/records/task";
 import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
 import { drbdDevice } from "../replicas/drbd-host.ts";
 import type { GuestData, Image } from "./guest-data.ts";
-import { chainOf, guestOfPath } from "./guest-data.ts";
+import { chainOf } from "./guest-data.ts";
 import type { PortCalls } from "./port-calls.ts";
 import { PortError } from "./port-error.ts";
 
@@ -39,9 +39,8 @@ export function hasFingerprintOf({ disks: [disk] }: StateRecord, image: Image): 
 
 export function filePorts(machine: ProcessHost, ports: HostPorts, calls: PortCalls) {
   const { node, storage } = machine;
-  const guests = [...ports.data.values()];
-  const imageAt = (path: string) => ports.data.get(guestOfPath(path))?.at(node, path);
-  const userOf = (nvram: string) => guests.find((data) => nvramOf(data) === nvram);
+  const imageAt = (path: string) => ports.data.withImage(path)?.at(node, path);
+  const userOf = (nvram: string) => ports.data.all.find((data) => nvramOf(data) === nvram);
 
   function inspectDisk(path: string): FoundDisk {
     const mirror = [...ports.mirrors.values()].find(({ guest }) => drbdDevice(guest) === path);
@@ -105,7 +104,7 @@ export function filePorts(machine: ProcessHost, ports: HostPorts, calls: PortCal
   return {
     ...disks,
     receivedDisks(guest: string) {
-      const received = ports.data.get(guest)?.on(node).received;
+      const received = ports.data.on(node, guest)?.on(node).received;
       if (received === undefined) return undefined;
       const { path, inode } = received.image;
       return { ...received, copies: [{ ...found(path, inode, false), path }] };

@@ -106,7 +106,9 @@ export class RecordDriver {
     let result = "failed" as CallResult;
     const create = (): Task =>
       this.#calls.wait((respond) => {
-        const failure = hypervisor.processes.has(guest) ? undefined : this.#ports.data.get(guest)?.open(node, guest);
+        const failure = hypervisor.processes.has(guest)
+          ? undefined
+          : this.#ports.data.on(node, guest)?.open(node, guest);
         if (failure !== undefined) throw new PortError(failure);
         const mirror = this.#ports.mirrors.get(guest);
         if (mirror !== undefined && mirror.on(node) === undefined)
@@ -130,6 +132,15 @@ export class RecordDriver {
     this.#known.active = active;
     deliver();
     recorder.onPolled(active);
+    this.#undefineDeleted();
+  }
+
+  /** Stands for convergence, which undefines a deleted guest once it is released, and keeps its files. */
+  #undefineDeleted(): void {
+    const { node, hypervisor } = this.#agent.machine;
+    for (const { guest, isDeleted } of this.#known.promised?.values() ?? [])
+      if (isDeleted === true && !hypervisor.processes.has(guest) && this.#agent.core.guest(guest)?.owned !== true)
+        this.#ports.data.undefine(node, guest);
   }
 
   #publish(obstacles: readonly StartObstacle[]): void {

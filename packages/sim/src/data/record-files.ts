@@ -1,13 +1,22 @@
 /** Keeps state records on a host's disk, beside the records of the protocol. */
 
 import type { StorePorts } from "@berth/records/record-store";
-import type { StoredRecord } from "@berth/records/state-record";
+import { idOf, type StoredRecord } from "@berth/records/state-record";
 import { sleep, type Task } from "@berth/records/task";
 import type { Disk, DiskWrite } from "../host/disk.ts";
 import type { PortCalls } from "./port-calls.ts";
 import { PortError } from "./port-error.ts";
 
 const prefix = "state-record/";
+const displacedPrefix = "replaced/";
+
+export function isDisplacedKey(key: string): boolean {
+  return key.startsWith(displacedPrefix);
+}
+
+export function displacedRecords(disk: Disk): readonly StoredRecord[] {
+  return [...disk.records].flatMap(([key, value]) => (isDisplacedKey(key) ? (value as StoredRecord) : []));
+}
 
 export function isRecordKey(key: string): boolean {
   return key.startsWith(prefix);
@@ -25,7 +34,10 @@ export function storePorts(disk: Disk, calls: PortCalls): StorePorts {
     yield* calls.wait((synced) => disk.write(writes, synced));
   }
   return {
-    write: (record) => commit([{ key: prefix + record.guest, value: record }]),
+    *write({ displaced = [], ...record }) {
+      for (const each of displaced) yield* commit([{ key: displacedPrefix + idOf(each), value: each }]);
+      yield* commit([{ key: prefix + record.guest, value: record }]);
+    },
     remove: (guests) => commit(guests.map((guest) => ({ key: prefix + guest, value: undefined }))),
   };
 }

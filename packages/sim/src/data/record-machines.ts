@@ -5,7 +5,7 @@ import { Readiness } from "@berth/records/readiness/readiness";
 import { ReadinessCheck } from "@berth/records/readiness/readiness-check";
 import { RecordEvents } from "@berth/records/record-events";
 import { RecordExchange } from "@berth/records/record-exchange";
-import { RecordStore, type StorePorts } from "@berth/records/record-store";
+import { RecordStore } from "@berth/records/record-store";
 import { Recorder } from "@berth/records/recorder/recorder";
 import { DiskKeeper } from "@berth/records/replicas/disk-keeper";
 import { Rejoiner } from "@berth/records/replicas/rejoiner";
@@ -14,15 +14,16 @@ import { replicasOf } from "@berth/records/replicas-of";
 import { StartCheck } from "@berth/records/start/start-check";
 import { StartSequence } from "@berth/records/start/start-sequence";
 import type { StoredRecord } from "@berth/records/state-record";
-import { immediately } from "@berth/records/task";
+import { attempt, immediately, run } from "@berth/records/task";
 import type { HostPorts } from "../host/host-ports.ts";
 import { DrbdHost } from "../replicas/drbd-host.ts";
 import { flawedKeeperPorts } from "../replicas/flawed-ports.ts";
 import { runsOldRelease } from "../replicas/mirror.ts";
 import { domainPorts } from "./host-domains.ts";
 import { filePorts } from "./host-files.ts";
+import type { ModeledGuests } from "./modeled-guests.ts";
 import type { PortAgent, PortCalls } from "./port-calls.ts";
-import { storedRecord, storePorts } from "./record-files.ts";
+import { displacedRecords, storedRecord, storePorts } from "./record-files.ts";
 
 export interface RecordingAgent extends PortAgent {
   readonly core: Host;
@@ -38,6 +39,8 @@ export interface HostKnowledge {
   isHypervisorUp: boolean;
 }
 
+const unknown = () => undefined;
+
 export type RecordMachines = ReturnType<typeof createRecordMachines>;
 
 export function createRecordMachines(
@@ -48,9 +51,8 @@ export function createRecordMachines(
   publishReadiness: (obstacles: readonly StartObstacle[]) => void,
 ) {
   const { machine, core } = agent;
-  const { node, disk, identity } = machine;
-  const stored = [...ports.data.keys()].flatMap((guest) => storedRecord(disk, guest) ?? []);
-  const records = new ObservedStore(storePorts(disk, calls), stored, (record) => ports.offered(node, record));
+  const { node, identity } = machine;
+  const records = new ObservedStore(agent, ports, calls);
   const drbd: DrbdHost = new DrbdHost(
     {
       machine,
@@ -75,12 +77,18 @@ export function createRecordMachines(
     standing: () => core.summary(machine.now()),
     replicaRules: ports.builds.replicas,
   };
-  const recordChanged = (guest: string): void => events.onRecordChanged(guest);
+  const recordChanged = (guest: string): void => {
+    events.onRecordChanged(guest);
+    if (records.get(guest)?.extension?.isReturning) run(attempt(sequence.redefine(guest)));
+  };
+  const domains = domainPorts(machine, ports, calls, (guest) => known.promised?.get(guest)?.uuid);
   const host = {
     ...sources,
-    ...policyPorts(known),
+    ...policyPorts(known, ports.data, domains.definedUuid),
+    ...(ports.flaws.ignoresIdentity && { promisedId: unknown, promisedUuid: unknown, promisedDisks: unknown }),
     ...filePorts(machine, ports, calls),
-    ...domainPorts(machine, ports, calls),
+    ...domains,
+    randomId: ports.randomId,
     recordChanged,
     isActive: (guest: string) => known.active?.has(guest) === true,
     replicasOf: (guest: string) => replicasOf(sources, guest),
@@ -146,28 +154,41 @@ export function createRecordMachines(
     ...(runsOldRelease(ports.mirrors, node) && { publish() {}, handle() {} }),
   });
   const events = new RecordEvents({ recorder, exchange, renames, replicas, readiness });
-  return { exchange, recorder, startCheck, diskKeeper, replicas, rejoiner, sequence, readiness, events };
+  return { records, exchange, recorder, startCheck, diskKeeper, replicas, rejoiner, sequence, readiness, events };
 }
 
 /** Policy describes every simulated guest completely, as a KVM guest whose data must be kept. */
-function policyPorts(known: Readonly<HostKnowledge>) {
+function policyPorts(
+  known: Readonly<HostKnowledge>,
+  guests: ModeledGuests,
+  definedUuid: (guest: string) => string | undefined,
+) {
   const promiseOf = (guest: string) => known.promised?.get(guest);
   const isPromised = (guest: string) => promiseOf(guest) !== undefined;
   const promises = () => [...(known.promised?.values() ?? [])];
+  const states = (guest: string, ...statements: readonly string[]) => {
+    const uuid = promiseOf(guest)?.uuid;
+    return uuid !== undefined && statements.includes(guests.statement(guest, uuid)) ? uuid : undefined;
+  };
+  const promisedUuid = (guest: string) => states(guest, "tag", "uuid");
   return {
     isPromised,
     isHosted: isPromised,
     promisedGuests: () => promises().map(({ guest }) => guest),
     candidates: () => promises().flatMap(({ guest, eligible, wanted }) => (eligible && wanted !== "down" ? guest : [])),
-    promisedDisks: () => undefined,
-    promisedId: () => undefined,
-    definedUuid: () => undefined,
-    promisedUuid: (guest: string) => promiseOf(guest)?.uuid,
+    promisedDisks(guest: string) {
+      const data = guests.isReused(guest) ? guests.withUuid(promiseOf(guest)?.uuid ?? "") : undefined;
+      return data && { now: { places: [data.promised.path] }, before: undefined, planned: [data.promised.path] };
+    },
+    promisedId: (guest: string) => states(guest, "tag"),
+    promisedUuid,
     wantedState(guest: string) {
-      const wanted = promiseOf(guest)?.wanted ?? "removed";
+      const promise = promiseOf(guest);
+      const wanted = promise === undefined || promise.isDeleted === true ? "removed" : promise.wanted;
       return known.promised && (wanted === "suspended" ? "running" : wanted);
     },
-    guestsWithUuid: (uuid: string) => promises().flatMap((each) => (each.uuid === uuid ? each.guest : [])),
+    guestsWithUuid: (uuid: string) =>
+      promises().flatMap(({ guest }) => ((promisedUuid(guest) ?? definedUuid(guest)) === uuid ? guest : [])),
     modeOf: (guest: string) => promiseOf(guest)?.mode,
     statedXml: () => undefined,
     needsDefinition: () => false,
@@ -178,23 +199,29 @@ function policyPorts(known: Readonly<HostKnowledge>) {
     appliedPolicy: () => undefined,
     setAppliedPolicy: () => {},
     ownAddresses: () => [],
-    // No decision of the simulated fleet reads an id, so a draw from its seed would only change its runs.
-    randomId: () => crypto.randomUUID(),
     digest: (text: string) => text,
   };
 }
 
 /** Shows the oracle each record that reaches the store, whether or not it is kept. */
 class ObservedStore extends RecordStore {
-  readonly #onOffer: (record: StoredRecord) => void;
+  readonly #node: number;
+  readonly #ports: HostPorts;
 
-  constructor(ports: StorePorts, stored: readonly StoredRecord[], onOffer: (record: StoredRecord) => void) {
-    super(ports, stored);
-    this.#onOffer = onOffer;
+  constructor({ machine: { node, disk } }: RecordingAgent, ports: HostPorts, calls: PortCalls) {
+    const stored = ports.data.names.flatMap((guest) => storedRecord(disk, guest) ?? []);
+    super(storePorts(disk, calls), stored, displacedRecords(disk));
+    this.#node = node;
+    this.#ports = ports;
+  }
+
+  override get displaced(): readonly StoredRecord[] {
+    if (this.#ports.flaws.trustsSetAsideRecords !== true) return super.displaced;
+    return super.displaced.map((record) => ({ ...record, epoch: this.get(record.guest)?.epoch ?? record.epoch }));
   }
 
   override offer(record: StoredRecord): ReturnType<RecordStore["offer"]> {
-    this.#onOffer(record);
+    this.#ports.offered(this.#node, record);
     return super.offer(record);
   }
 }

@@ -53,7 +53,7 @@ export const dataFaults = {
   "disk-move": ({ guest, to }, { fleet }) =>
     changeData(fleet, guest, (data, node, process) => data.moveDisk(node, process, to === "shared")),
   "firmware-write": ({ guest }, { fleet }) => {
-    if (fleet.oracle.data.get(guestName(fleet, guest))?.data.spec.firmware !== true) return;
+    if (writerOf(fleet, guest)?.oracle.data.spec.firmware !== true) return;
     changeData(fleet, guest, (data, node) => data.writeFirmware(node, fleet.queue.scheduled));
   },
   "stale-copy": ({ guest, host, forMs }, { fleet }) => {
@@ -67,11 +67,12 @@ export const dataFaults = {
     const copy = images.get(image.path);
     fleet.queue.after(forMs, (path: string) => images.get(path) === copy && images.delete(path), image.path);
   },
-  lacks: ({ guest, host, forMs }, { fleet }) =>
+  lacks: ({ guest, host, forMs }, { fleet }) => {
+    const files = fleet.oracle.data.get(guestName(fleet, guest))?.data.on(host);
     during(fleet, forMs, "", (by) => {
-      const files = fleet.oracle.data.get(guestName(fleet, guest))?.data.on(host);
       if (files !== undefined) files.lacks += by;
-    }),
+    });
+  },
 } satisfies Partial<Injectors>;
 
 export const replicaFaults = {
@@ -94,8 +95,8 @@ export const replicaFaults = {
 /** Returns the owner's process of a guest with data, if it is executing. */
 function writerOf(fleet: Fleet, guest: number) {
   const name = guestName(fleet, guest);
-  const oracle = fleet.oracle.data.get(name);
   const machine = fleet.machineNamed(fleet.oracle.claims.owner(name)?.value.owner ?? "");
+  const oracle = machine && fleet.oracle.dataOn(machine, name);
   const process = machine?.hypervisor.processes.get(name);
   if (oracle === undefined || machine === undefined || process === undefined) return undefined;
   return machine.hypervisor.isExecuting(process) ? { oracle, machine, process } : undefined;

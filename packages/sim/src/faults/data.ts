@@ -52,7 +52,7 @@ export function hasOneWriter({ guests }: FleetSpec, guest: GuestSpec, index: num
   return guest.mode === "quorum" && guest.changesMode !== true && guest.runsAlreadyOn.length < 2 && !hasAlias;
 }
 
-function generateChange(random: Prng, { hosts }: FleetSpec, guest: number, times: FaultTimes): FaultBody {
+export function generateChange(random: Prng, { hosts }: FleetSpec, guest: number, times: FaultTimes): FaultBody {
   const host = random.below(hosts);
   const forMs = random.chance(0.4) ? forEverMs : randomDuration(random, times);
   return random.pick<FaultBody>([

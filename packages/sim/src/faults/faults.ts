@@ -97,6 +97,11 @@ export interface FaultShapes {
   readonly promise: { readonly guest: number; readonly promised: boolean };
   /** The guest is deleted. Its name goes to a new guest, or to a copy that an operator starts on `restoredOn`. */
   readonly "reuse-name": Lasting & { readonly guest: number; readonly restoredOn?: number };
+  /** The names of the fleet's succession go to these of its guests. With `deletes`, one that gets none is deleted. */
+  readonly "assign-names": Lasting & {
+    readonly guests: readonly [number | null, number | null];
+    readonly deletes: boolean;
+  };
   /** The guest is renamed in policy: the guest `to` has the same UUID and disk. */
   readonly rename: { readonly guest: number; readonly to: number };
   /** Policy changes the guest's protection mode. */

@@ -11,6 +11,7 @@ import { during, guestName, type InjectorContext, type Injectors } from "./injec
 import { jobFaults } from "./jobs.ts";
 import { reuseName } from "./reused-names.ts";
 import { siteFaults } from "./site-injectors.ts";
+import { assignNames } from "./succession.ts";
 import { faultText } from "./text.ts";
 
 const networkFaults = {
@@ -183,6 +184,7 @@ const changes = {
     fleet.spreadPolicy();
   },
   "reuse-name": (fault, { fleet }) => reuseName(fault, fleet),
+  "assign-names": (fault, { fleet }) => assignNames(fault, fleet),
   rename: ({ guest, to }, { fleet }) => {
     change(fleet, guest, { promised: false });
     change(fleet, to, { promised: true });

@@ -64,7 +64,7 @@ function withEpisodes(spec: FleetSpec, window: RecordWindow, random: Prng, episo
   return { ...spec, faults: [...spec.faults, ...drawn.flat()].sort((a, b) => a.atMs - b.atMs) };
 }
 
-function hinderedWrites({ random, spec, times, atMs }: Draw): Fault[] {
+export function hinderedWrites({ random, spec, times, atMs }: Draw): Fault[] {
   const host = random.below(spec.hosts + spec.witnesses);
   const hosts = random.chance(0.3) ? [host] : Array.from({ length: spec.hosts }, (_, node) => node);
   const forMs = 5_000 + randomDuration(random, times);
@@ -98,7 +98,7 @@ function leave({ random, spec, times, guest, atMs }: Draw): Fault[] {
   return random.pick<Fault[]>([[release], [release], drain, [stop, ...drain]]);
 }
 
-function brokenLink({ random, spec, times, guest, atMs }: Draw): Fault[] {
+export function brokenLink({ random, spec, times, guest, atMs }: Draw): Fault[] {
   const change: Fault = {
     atMs: atMs + Math.round(random.between(0, 5_000)),
     kind: random.pick(["definition-edit", "definition-edit", "firmware-write"] as const),

@@ -59,6 +59,8 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   "broken-policy": (f, n) => `the policy on ${n.host(f.host)} cannot be read, for ${seconds(f.forMs)}`,
   "reuse-name": (f, n) =>
     `${n.guest(f.guest)} is deleted, and then ${f.restoredOn === undefined ? "created again" : `restored on ${n.host(f.restoredOn)}`}`,
+  "assign-names": (f) =>
+    `the reused names go to ${f.guests.map((guest) => (guest === null ? "no guest" : `guest ${guest + 1}`)).join(" and ")}${f.deletes ? ", and any other is deleted" : ""}`,
   promise: (f, n) => `policy ${f.promised ? "promises" : "no longer promises"} ${n.guest(f.guest)}`,
   rename: (f, n) => `policy renames ${n.guest(f.guest)} to ${n.guest(f.to)}`,
   mode: (f, n) => `policy now wants ${n.guest(f.guest)} in ${f.mode} mode`,

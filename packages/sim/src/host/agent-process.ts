@@ -18,7 +18,7 @@ import {
 } from "@berth/claims";
 import type { Notice } from "../data/notice.ts";
 import { RecordDriver } from "../data/record-driver.ts";
-import { isRecordKey, storedRecord } from "../data/record-files.ts";
+import { isDisplacedKey, isRecordKey, storedRecord } from "../data/record-files.ts";
 import { JobDriver } from "../jobs/job-driver.ts";
 import { isJobKey } from "../jobs/job-files.ts";
 import { runsOldRelease } from "../replicas/mirror.ts";
@@ -110,7 +110,7 @@ export class AgentProcess {
     this.#requests = new RequestQueue(ports.queue, (event) => this.handle(event));
     const core = ports.flaws.answersDuplicatesEarly === true ? this.#answeringEarly() : this.#core;
     this.#loop = new HostLoop({ machine: core, ports: this.#loopPorts() });
-    this.records = ports.data.size === 0 ? undefined : new RecordDriver(this, ports);
+    this.records = ports.data.all.length === 0 ? undefined : new RecordDriver(this, ports);
     this.jobs = ports.jobs && new JobDriver(this, ports, ports.jobs());
   }
 
@@ -137,7 +137,7 @@ export class AgentProcess {
   start(): void {
     const { machine } = this;
     const durable = [...machine.disk.records].flatMap(([key, value]) =>
-      isRecordKey(key) || isJobKey(key) ? [] : (value as DurableRecord),
+      isRecordKey(key) || isDisplacedKey(key) || isJobKey(key) ? [] : (value as DurableRecord),
     );
     const feed = withExtension(machine.feed, machine.extendedLease);
     const nonce = machine.generateNonce();
@@ -397,7 +397,7 @@ export class AgentProcess {
   #reportRemains(): void {
     if (this.#ports.settings.retentionMs === undefined) return;
     const { hypervisor, disk } = this.machine;
-    const recorded = [...this.#ports.data.keys()].filter((guest) => storedRecord(disk, guest) !== undefined);
+    const recorded = this.#ports.data.names.filter((guest) => storedRecord(disk, guest) !== undefined);
     this.handle({ kind: "remains", guests: [...hypervisor.processes.keys(), ...hypervisor.saved.keys(), ...recorded] });
   }
 

@@ -56,6 +56,10 @@ export interface LoopFlaws {
   readonly marksUnclaimed?: boolean;
   /** Does not notice that an image file is shorter than its tables. */
   readonly overlooksMissingEnd?: boolean;
+  /** Presents each record that was set aside as the last one of its guest. */
+  readonly trustsSetAsideRecords?: boolean;
+  /** Reads neither a tag, a UUID nor a disk from a promise. */
+  readonly ignoresIdentity?: boolean;
 }
 
 export const productionBuilds: Builds = {

@@ -18,7 +18,7 @@ import type {
   StopVerdict,
 } from "@berth/claims";
 import type { StoredRecord } from "@berth/records/state-record";
-import type { GuestData } from "../data/guest-data.ts";
+import type { ModeledGuests } from "../data/modeled-guests.ts";
 import type { Notice, StoresNotice } from "../data/notice.ts";
 import type { JobObserver } from "../jobs/job-observer.ts";
 import type { ToolProcesses } from "../jobs/tool-processes.ts";
@@ -101,8 +101,9 @@ export interface HostPorts {
   notify(from: number, to: string, notice: Notice): void;
   reportStores(from: number, notice: StoresNotice): void;
   connectedPeers(node: number): readonly string[];
-  /** The guests whose data is modeled. */
-  readonly data: ReadonlyMap<string, GuestData>;
+  readonly data: ModeledGuests;
+  /** Draws from a stream of its own. */
+  randomId(): string;
   readonly mirrors: ReadonlyMap<string, Mirror>;
   /** Undefined if the fleet gets no jobs. */
   readonly jobs: (() => JobObserver) | undefined;

@@ -27,6 +27,7 @@ import { replicaMutants } from "./replicas.ts";
 import { siteMutants } from "./site.ts";
 import { standbyMutants } from "./standby.ts";
 import { storageMutants } from "./storage.ts";
+import { successionMutants } from "./succession.ts";
 import { voterSetMutants } from "./voter-set.ts";
 
 /**
@@ -57,6 +58,7 @@ export const mutants: readonly Mutant[] = [
   ...pinMutants,
   ...jobMutants,
   ...lifetimeMutants,
+  ...successionMutants,
   ...collectionMutants,
   ...outageMutants,
   ...guardMutants,

@@ -59,6 +59,7 @@ export class DataOracle {
   readonly data: GuestData;
   readonly #deps: Dependencies;
   readonly #figures: DataFigures;
+  readonly #sharesNames: boolean;
   /** Every state record that was created, sorted by version. */
   #records: StateRecord[] = [];
   /** For a record that is neither on a disk nor on another host, the agent run that created it. */
@@ -78,8 +79,10 @@ export class DataOracle {
   #era = 0;
   #required: StateVersion | undefined;
 
-  constructor(data: GuestData, deps: Dependencies, figures: DataFigures) {
+  /** @param sharesNames whether the registers of the guest's names may name the records of other guests */
+  constructor(data: GuestData, deps: Dependencies, figures: DataFigures, sharesNames = false) {
     this.data = data;
+    this.#sharesNames = sharesNames;
     this.#deps = deps;
     this.#figures = figures;
   }
@@ -111,7 +114,9 @@ export class DataOracle {
     this.#given.received(machine, record);
     // A replica mark before a start is a new record that is not applied. So is a known one that a peer sends back.
     const isKnown = (): boolean => this.records.some((known) => compareStateVersions(known, record) === 0);
-    const isNew = record.host === machine.identity && (record.applied || (record.replicas !== undefined && !isKnown()));
+    const isOwn = record.host === machine.identity && (record.applied || (record.replicas !== undefined && !isKnown()));
+    // Any host may copy a record to the guest's next name, and the copy keeps its author.
+    const isNew = isOwn || (this.#sharesNames && !this.records.some((known) => this.#isSame(known, record)));
     if (!isNew) {
       this.#noteSurvivor(record);
       return false;
@@ -149,7 +154,7 @@ export class DataOracle {
     if (isPreexisting) this.#changedMs.push(undefined);
     else if (process.copiedAfter !== undefined && image !== last?.image) this.#changedMs.push(this.#deps.queue.nowMs);
     this.wrote(machine, process);
-    this.#closeWindow(this.#deps.claims.owner(process.guest));
+    this.#confirm(this.#versionIn(process.guest, this.#deps.claims.owner(process.guest)));
   }
 
   wrote(machine: Machine, process: GuestProcess): void {
@@ -185,17 +190,20 @@ export class DataOracle {
     this.wrote(machine, process);
   }
 
-  chosen(now: ChosenClaim, before: ChosenClaim | undefined): void {
+  chosen(register: string, now: ChosenClaim, before: ChosenClaim | undefined): void {
+    const name = this.#sharesNames ? register : this.data.name;
     if (now.era !== this.#era && this.#last !== undefined) this.#changedMs.push(undefined);
     if (now.era !== this.#era) this.#released = undefined;
     if (now.era !== this.#era) this.#forgetLostRecords();
     this.#era = now.era;
-    this.#required = decodeRegister(this.data.name, now.value).run.version;
-    this.#closeWindow(now);
+    const version = this.#versionIn(name, now);
+    if (this.#sharesNames && version === undefined) return;
+    this.#required = version;
+    this.#confirm(version);
     if (now.value.owner !== null) return;
     // A release must carry the owner's last version, so it closes the window even if a bug has dropped the version.
     const owner = this.#deps.machines.find(({ identity }) => identity === before?.value.owner);
-    const key = recordKey({ kind: "released", guest: this.data.name, value: null });
+    const key = recordKey({ kind: "released", guest: name, value: null });
     const released = owner?.disk.records.get(key) as DurableRecord | undefined;
     if (released?.kind !== "released") return;
     this.#confirm(released.value?.version);
@@ -205,7 +213,7 @@ export class DataOracle {
     const hasMigrated =
       last?.process?.isMoving === true ||
       this.#deps.machines.some(
-        ({ identity, hypervisor }) => identity === now.value.next && hypervisor.processes.has(this.data.name),
+        ({ identity, hypervisor }) => identity === now.value.next && hypervisor.processes.has(name),
       );
     const isSameClaim = [released.value?.epoch, last?.epoch].every((epoch) => epoch === before?.value.epoch);
     if (isByWriter && isSameClaim && !hasMigrated && last?.process !== undefined) this.#released = last;
@@ -230,6 +238,12 @@ export class DataOracle {
     return newest.firmware.length === 0 || peers.some((peer) => this.#firmwareGivenTo(peer) === firmwareIn(newest));
   }
 
+  /** Whether the machine has the image that the guest last wrote, and all else that it needs. */
+  hasDataOn({ node }: Machine): boolean {
+    const image = this.#last?.image;
+    return this.data.on(node).lacks === 0 && (image === undefined || this.#hasImage(node, image));
+  }
+
   /** A host keeps one firmware state per guest, that of the newest record that had one. */
   #firmwareGivenTo(machine: Machine): number | undefined {
     const complete = this.#given.of(machine).filter(({ firmware }) => firmware[0]?.files !== undefined);
@@ -248,9 +262,13 @@ export class DataOracle {
     return isDefined || chainOf(last.image).some((image) => hasFingerprintOf(newest, image));
   }
 
-  #noteSurvivor(version: StateVersion): void {
-    const record = this.#records.findLast((each) => compareStateVersions(each, version) === 0);
+  #noteSurvivor(survivor: StateRecord): void {
+    const record = this.#records.findLast((each) => this.#isSame(each, survivor));
     if (record !== undefined) this.#onlyIn.delete(record);
+  }
+
+  #isSame(one: StateVersion & { guest: string }, other: StateVersion & { guest: string }): boolean {
+    return compareStateVersions(one, other) === 0 && (!this.#sharesNames || one.guest === other.guest);
   }
 
   #hasImage(node: number, image: Image): boolean {
@@ -260,7 +278,7 @@ export class DataOracle {
   #write(machine: Machine, image: Image, process?: GuestProcess): Write {
     this.#generation += 1;
     image.generation = this.#generation;
-    const epoch = this.#deps.claims.owner(this.data.name)?.value.epoch;
+    const epoch = this.#deps.claims.owner((this.#sharesNames && process?.guest) || this.data.name)?.value.epoch;
     const firmware = this.data.firmwareOn(machine.node);
     this.#last = { machine, process, agent: machine.agent, epoch, era: this.#era, image, firmware };
     return this.#last;
@@ -272,8 +290,11 @@ export class DataOracle {
     this.#records = this.#records.filter((record) => held.some((each) => isRecordCurrent(each, record)));
   }
 
-  #closeWindow(chosen: ChosenClaim | undefined): void {
-    this.#confirm(chosen && decodeRegister(this.data.name, chosen.value).run.version);
+  /** Returns the version that a register names, unless it is that of another guest's record. */
+  #versionIn(guest: string, chosen: ChosenClaim | undefined): StateVersion | undefined {
+    const version = chosen && decodeRegister(guest, chosen.value).run.version;
+    if (!this.#sharesNames || version === undefined) return version;
+    return this.#records.some((record) => this.#isSame(record, { ...version, guest })) ? version : undefined;
   }
 
   /** Closes the window if all records from this version on describe the last write, since a start may use any. */
@@ -292,7 +313,8 @@ export class DataOracle {
   #isUninformed({ host }: StateVersion): boolean {
     const [last, author] = [this.#last, this.#deps.machines.find(({ identity }) => identity === host)];
     if (last === undefined || author === undefined || last.era === this.#era || author === last.machine) return false;
-    return this.data.on(author.node).definitions.get(this.data.name)?.path !== last.image.path;
+    const name = (this.#sharesNames && last.process?.guest) || this.data.name;
+    return this.data.on(author.node).definitions.get(name)?.path !== last.image.path;
   }
 
   #describesLast(record: StateRecord): boolean {

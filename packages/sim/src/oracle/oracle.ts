@@ -1,10 +1,13 @@
 import type { Configuration, DurableRecord, Message, VoterId } from "@berth/claims";
 import { decodeRegister } from "@berth/claims";
 import { pinOf } from "@berth/claims/testing";
+import type { StateRecord, StoredRecord } from "@berth/records/state-record";
 import type { GuestData } from "../data/guest-data.ts";
+import type { ModeledGuests } from "../data/modeled-guests.ts";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { Machine } from "../host/machine.ts";
 import type { EventQueue } from "../time/event-queue.ts";
+import { uuidOf } from "../world/guest-uuid.ts";
 import { type ChosenClaim, ClaimOracle, fencedBy } from "./claims.ts";
 import { CollectionOracle } from "./collection.ts";
 import { CordonOracle } from "./cordons.ts";
@@ -20,6 +23,7 @@ import type { ReplicaOracle } from "./replicas.ts";
 import { SiteOracle } from "./site.ts";
 import { StopOracle } from "./stops.ts";
 import { incarnationOf, isReleasing, knownHost, voterOf } from "./stored-identity.ts";
+import { SuccessionOracle } from "./succession.ts";
 import { unsyncedAnswer } from "./unsynced-answers.ts";
 import type { Violation, ViolationCode } from "./violation.ts";
 import { WriteOracle } from "./writes.ts";
@@ -71,6 +75,7 @@ export class Oracle {
   readonly holds: HoldOracle;
   readonly site: SiteOracle;
   readonly jobs: JobOracle;
+  /** By the name under which each guest is promised, or was last. */
   readonly data = new Map<string, DataOracle>();
   readonly replicas = new Map<string, ReplicaOracle>();
   readonly dataFigures: DataFigures = { windowsMs: [], staleInWindow: 0 };
@@ -80,6 +85,9 @@ export class Oracle {
     [];
   /** Called whenever a guest starts or stops executing. Used by measurements. */
   onExecution: ((guest: string, node: number, executing: boolean) => void) | undefined;
+  #guests: ModeledGuests | undefined;
+  #succession: SuccessionOracle | undefined;
+  readonly #byGuest = new Map<GuestData | undefined, DataOracle>();
   #queue: EventQueue;
   #times: OracleTimes;
   #machines: readonly Machine[];
@@ -124,17 +132,45 @@ export class Oracle {
     for (const [guest, fact] of facts) this.executions.addGuest(guest, () => fact.gossip);
   }
 
-  watchData(guests: ReadonlyMap<string, GuestData>): void {
+  watchData(guests: ModeledGuests): void {
     const report = (code: ViolationCode, text: string): void => this.report(code, text);
     const deps = { queue: this.#queue, machines: this.#machines, claims: this.claims, report };
-    for (const [guest, data] of guests)
-      this.data.set(guest, this.data.get(data.name) ?? new DataOracle(data, deps, this.dataFigures));
+    this.#guests = guests;
+    for (const data of guests.all)
+      this.#byGuest.set(data, new DataOracle(data, deps, this.dataFigures, guests.successive.includes(data)));
+    for (const [guest, data] of guests.first) this.data.set(guest, this.#byGuest.get(data) as DataOracle);
+    if (guests.successive.length > 0)
+      this.#succession = new SuccessionOracle({ machines: this.#machines, oracle: this }, guests);
     if (this.data.size === 0) return;
     const graceMs = this.#times.fenceMs + slowSendMs;
     this.obstacles = new ObstacleOracle({ ...deps, guests: [...this.#facts.keys()], graceMs });
   }
 
+  /** The oracle of the guest whose domain has this name on the machine. */
+  dataOn({ node }: Machine, name: string): DataOracle | undefined {
+    return this.#byGuest.get(this.#guests?.on(node, name));
+  }
+
+  dataOf({ uuid }: Pick<StateRecord, "uuid">): DataOracle | undefined {
+    return this.#byGuest.get(this.#guests?.withUuid(uuid));
+  }
+
+  /** Policy gives a reused name to this guest, or to none. */
+  assigned(name: string, identity: string | undefined): void {
+    const data = identity === undefined ? undefined : this.dataOf({ uuid: uuidOf(identity) });
+    if (data !== undefined) this.data.set(name, data);
+    this.#succession?.assigned(name);
+    this.cordons.deleted(name);
+  }
+
+  /** @returns whether the machine has just created the record */
+  offered(machine: Machine, record: StoredRecord): boolean {
+    this.#succession?.offered(machine, record);
+    return this.dataOf(record)?.offered(machine, record) === true;
+  }
+
   canStartOn(guest: string, machine: Machine, peers: readonly Machine[]): boolean {
+    if (this.#succession?.isUnsettled(guest) === true) return this.#succession.canStartOn(guest, machine, peers);
     return (
       this.data.get(guest)?.canStartOn(machine, peers) !== false &&
       this.replicas.get(guest)?.canStartOn(machine) !== false
@@ -208,8 +244,10 @@ export class Oracle {
     if (exemption === "wake-up") this.#queue.after(this.#times.wakeGraceMs, this.#onWakeOver, copy);
     this.#checkCopy(copy);
     // A host that wakes without the claim is stopped immediately, and the write oracle checks its writes.
-    if (isPreexisting || this.#owns(machine, process.guest))
-      this.data.get(process.guest)?.began(machine, process, isPreexisting);
+    if (isPreexisting || this.#owns(machine, process.guest)) {
+      this.#succession?.began(machine, process, this.#chosenAtMs.get(process.guest) ?? 0);
+      this.dataOn(machine, process.guest)?.began(machine, process, isPreexisting);
+    }
     this.replicas.get(process.guest)?.began(machine);
     this.onExecution?.(process.guest, machine.node, true);
   }
@@ -295,7 +333,8 @@ export class Oracle {
   #chosen(guest: string, now: ChosenClaim, before: ChosenClaim | undefined): void {
     // A repeated claim keeps the time at which it was first chosen.
     if (before?.value.epoch !== now.value.epoch) this.#chosenAtMs.set(guest, this.#queue.nowMs);
-    this.data.get(guest)?.chosen(now, before);
+    const named = this.#guests?.isReused(guest) ? this.#guests.successive : [this.#guests?.first.get(guest)];
+    for (const data of named) this.#byGuest.get(data)?.chosen(guest, now, before);
     // The owner may start or resume the guest at any time, so it does not matter whether a copy executes just now.
     if (before !== undefined && this.#facts.has(guest) && this.claims.isRival(guest, before, now))
       this.#rivalChosen(guest, now, before);
@@ -410,8 +449,9 @@ export class Oracle {
     this.writes.landed(copy.process, this.#machines[copy.node]?.name ?? "?");
   }
 
-  #mayWrite({ process, exemption }: Copy): void {
+  #mayWrite({ node, process, exemption }: Copy): void {
     const facts = this.#facts.get(process.guest);
-    if (facts !== undefined) this.writes.began(process, facts.disk, facts.gossip || exemption !== undefined);
+    const disk = this.#guests?.on(node, process.guest)?.name;
+    if (facts !== undefined) this.writes.began(process, disk ?? facts.disk, facts.gossip || exemption !== undefined);
   }
 }

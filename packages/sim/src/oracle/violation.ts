@@ -12,6 +12,8 @@ export type ViolationCode =
   | "STALE_MEMORY"
   /** A guest executed on data other than it last wrote, outside the documented window. */
   | "STALE_DATA"
+  /** A guest ran under the promise of another, got a part of another's record, or changed its id. */
+  | "WRONG_GUEST"
   /** A guest used a replica that lacks an acknowledged write, or the last replica with that write was overwritten. */
   | "LOST_WRITE"
   /** A host claimed a guest, or fenced another host, although it had found that it cannot start the guest. */

@@ -204,6 +204,7 @@ const readers: Readonly<Record<FaultBody["kind"], (tokens: Tokens) => FaultBody>
   "deadman-stop": (w) => ({ kind: "deadman-stop", host: w.node(), forMs: w.forMs() }),
   "both-stopped": (w) => ({ kind: "both-stopped", host: w.node(), forMs: w.forMs() }),
   "agent-restart": (w) => ({ kind: "agent-restart", host: w.node() }),
+  "assign-names": (w) => w.fail("a scenario has no succession of guests"),
   "reuse-name": (w) => ({ kind: "reuse-name", guest: w.guest(), forMs: w.forMs() }),
   "wipe-disk": (w) => ({ kind: "wipe-disk", host: w.node(), forMs: w.forMs() }),
   "slow-disk": (w) => {

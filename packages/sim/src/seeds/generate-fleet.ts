@@ -23,6 +23,7 @@ import { withSiteShutdown } from "../faults/site.ts";
 import { withSlowVoters } from "../faults/slow-voters.ts";
 import { withLastingStandby, withScarceMemory } from "../faults/standbys.ts";
 import { withStorage } from "../faults/storage.ts";
+import { withSuccession } from "../faults/succession.ts";
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec, GuestSpec, OnIsolated, ProfileName } from "../world/fleet-spec.ts";
 import type { GeneratorOptions } from "./generator-options.ts";
@@ -114,7 +115,8 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const crashing = options.crashes === true ? withAgentCrashes(blocked, window) : blocked;
   const commanded = options.commands === true ? withCommands(crashing, window) : crashing;
   const adopting = options.adoption === true ? withTroubledAdoption(commanded, window) : commanded;
-  const reusing = options.names === true ? withReusedNames(adopting, window) : adopting;
+  const named = options.names === true ? withReusedNames(adopting, window) : adopting;
+  const reusing = options.succession === true && options.data === true ? withSuccession(named, window) : named;
   const unattended = options.standbys === true ? withLastingStandby(reusing, window) : reusing;
   const sized = options.memory === true ? withScarceMemory(unattended) : unattended;
   const working = options.guestJobs === true ? withJobs(sized, window) : sized;

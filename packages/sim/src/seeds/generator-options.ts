@@ -25,6 +25,7 @@ const additions = {
   guards: "slow watchdog devices, unguarded hosts, a power fence, and a host whose agent and dead-man both hang",
   mixed: "each seed's own choice of the options above",
   names: "a deleted guest whose name is used again, and a host that is reinstalled with a new key",
+  succession: "guests with kept disks whose names are used again, renames and rollbacks (needs --data)",
   slow: "voters that stay slow while the last host fails",
   resets: "a quorum reset wherever one is possible, and then a second one or the return of a lost voter",
   site: "a shutdown of the whole site, and hosts that compete for the maintenance slot",

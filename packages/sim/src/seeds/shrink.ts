@@ -37,5 +37,6 @@ function withoutLastGuest(spec: FleetSpec, at: number): FleetSpec {
 
 function mentions(spec: FleetSpec, guest: number): boolean {
   if (guest !== spec.guests.length - 1 || spec.guests[guest]?.isIdle === true) return true;
+  if (spec.succession?.names.includes(guest) === true) return true;
   return spec.faults.some((fault) => "guest" in fault && fault.guest === guest);
 }

@@ -29,6 +29,7 @@ export interface FleetSpec {
   /** Node numbers of the first voter set. */
   readonly voters: readonly number[];
   readonly guests: readonly GuestSpec[];
+  readonly succession?: Succession;
   /** Maximum deviation of any clock's rate from true time, in either direction. */
   readonly rho: number;
   readonly timing: Timing;
@@ -40,6 +41,15 @@ export interface FleetSpec {
   /** Memory available to guests on each host. @default 64 */
   readonly memoryGib?: number;
   readonly settings?: Pick<HostInit, "powerUpWaitMs" | "balances" | "retentionMs" | "storeFailoverMs">;
+}
+
+/** Guests with data that take turns under two names. The first guest has the first name at the start. */
+export interface Succession {
+  /** Indexes into the fleet's `guests`. */
+  readonly names: readonly [number, number];
+  readonly guests: readonly DataSpec[];
+  /** What identifies the first guest in its promise under the first name. All other promises have a tag. */
+  readonly firstStates: "tag" | "uuid" | "disk";
 }
 
 export type ProfileName = "fast" | "lan" | "lan-guarded" | "lan-watchdog" | "standard" | "wan";
@@ -104,6 +114,12 @@ export function idleGuests(count: number): GuestSpec[] {
     runsAlreadyOn: [],
     isIdle: true,
   }));
+}
+
+/** Returns the name from which the UUID and the files of a guest of the succession derive. */
+export function identityName({ guests, succession }: FleetSpec, guest: number): string {
+  const first = guests[succession?.names[0] ?? 0]?.name ?? "";
+  return guest === 0 ? first : `${first}-${guest + 1}`;
 }
 
 export function guardOf({ guards, profile }: FleetSpec, node: number): Guard | undefined {

@@ -1,4 +1,5 @@
 import type { Message, PromisedGuest } from "@berth/claims";
+import type { ModeledGuests } from "../data/modeled-guests.ts";
 import type { StoresNotice } from "../data/notice.ts";
 import type { Machine } from "../host/machine.ts";
 import type { Oracle } from "../oracle/oracle.ts";
@@ -11,6 +12,9 @@ export interface DesiredGuest {
   wanted: "running" | "down";
   promised: boolean;
   isDeleted?: boolean;
+  /** For a name of the succession: the guest that it is promised for, and the operator's latest command. */
+  identity?: string | undefined;
+  assignment?: object;
   mode: "quorum" | "gossip";
   /** True time of the last change of the mode. */
   modeChangedAtMs: number;
@@ -24,6 +28,7 @@ export interface Fleet {
   readonly network: Network<Message | StoresNotice>;
   readonly machines: readonly Machine[];
   readonly oracle: Oracle;
+  readonly data: ModeledGuests;
   readonly keys: HostKeys;
   readonly desiredGuests: readonly DesiredGuest[];
   readonly operator: { readonly unheard: number };

@@ -167,6 +167,7 @@ export class Migration {
     switch (phase) {
       case "prepare":
         if (this.#acquisition?.ok === false) return reasonOf(this.#acquisition.error);
+        if (!this.#removeLeftovers(source.guest)) return "another domain has the guest's name or UUID";
         this.#copy = to.hypervisor.receive(source);
         this.#endPreparation();
         if (this.#copy === undefined) return "the destination cannot create a process";
@@ -197,6 +198,17 @@ export class Migration {
     return undefined;
   }
 
+  /** The destination undefines the domains that a record has superseded. Returns false if another one remains. */
+  #removeLeftovers(name: string): boolean {
+    const [{ data: guests }, data, { node, agent, hypervisor }] = [this.#fleet, this.#data(), this.#to];
+    if (data === undefined || !guests.isReused(name) || hypervisor.processes.has(name)) return true;
+    for (const domain of agent?.records?.machines.startCheck.leftovers(name).superseded ?? [])
+      guests.undefine(node, domain.name);
+    if (guests.conflicts(node, name, data).length > 0) return false;
+    guests.claimDomain(node, name, data);
+    return true;
+  }
+
   /** Stands for the disk ledger, from which the destination learns that the source has set its disk aside. */
   #keepReceipt(): void {
     const [data, { node, agent }] = [this.#data(), this.#to];
@@ -207,7 +219,7 @@ export class Migration {
   }
 
   #data(): GuestData | undefined {
-    return this.#fleet.oracle.data.get(this.#action.guest)?.data;
+    return this.#fleet.data.on(this.#from.node, this.#action.guest);
   }
 
   #offer(source: GuestProcess): string | undefined {

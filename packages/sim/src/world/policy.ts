@@ -23,7 +23,7 @@ export function promisedGuests(
     if (desired?.promised === false || (!holds && (unnamed.own || (unnamed.guarded && guest.guarded === true))))
       continue;
     const mode = desired?.mode ?? guest.mode;
-    const identity = spec.guests[guest.twinOf ?? index]?.name ?? guest.name;
+    const identity = desired?.identity ?? spec.guests[guest.twinOf ?? index]?.name ?? guest.name;
     const [only, ...others] = desired?.eligible ?? [];
     promised.push({
       guest: guest.name,

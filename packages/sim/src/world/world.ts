@@ -8,9 +8,10 @@ import {
   profiles,
 } from "@berth/claims";
 import type { StoredRecord } from "@berth/records/state-record";
-import { GuestData } from "../data/guest-data.ts";
+import type { GuestData } from "../data/guest-data.ts";
+import { ModeledGuests } from "../data/modeled-guests.ts";
 import type { Notice, StoresNotice } from "../data/notice.ts";
-import { isRecordKey } from "../data/record-files.ts";
+import { isDisplacedKey, isRecordKey } from "../data/record-files.ts";
 import { recordText } from "../data/record-text.ts";
 import type { Fault } from "../faults/faults.ts";
 import { injectFault } from "../faults/injector.ts";
@@ -59,6 +60,7 @@ export class World implements Fleet {
   readonly hash = new TraceHash();
   readonly network: Network<Message | StoresNotice | Extension>;
   readonly machines: readonly Machine[];
+  readonly data: ModeledGuests;
   readonly oracle: Oracle;
   readonly operator: Operator;
   readonly profile: Profile;
@@ -74,7 +76,6 @@ export class World implements Fleet {
   readonly #steadyHypervisors: boolean;
   readonly #ownGuestsOnly: boolean;
   readonly #guardedIsUnknown: boolean;
-  readonly #data = new Map<string, GuestData>();
   readonly #mirrors = new Map<string, Mirror>();
   /** Set only in fleets that get jobs, or whose guests have data. */
   readonly #links: PeerLinks<Notice> | undefined;
@@ -110,16 +111,17 @@ export class World implements Fleet {
     this.wipedVoterKeepsName = options.wipedVoterKeepsName === true;
     const onDefined = (node: number, guest: string): void =>
       this.machineAt(node).agent?.records?.onDomainEvent(guest, "onDefinitionChanged");
-    for (const { name, data, twinOf } of spec.guests) {
-      const original = twinOf === undefined ? undefined : this.#data.get(spec.guests[twinOf]?.name ?? "");
-      if (data !== undefined) this.#data.set(name, original ?? new GuestData(name, data, onDefined));
-    }
+    this.data = new ModeledGuests(spec, onDefined);
     const ports = this.#ports(options.builds ?? productionBuilds, options.loop ?? {});
     const config = firstConfig(spec, this.profile);
     this.machines = Array.from({ length: size }, (_, node) => this.#makeMachine(node, ports, config));
     for (const machine of this.machines) this.#byName.set(machine.name, machine);
     this.oracle = new Oracle(this, oracleTimes(spec, this.profile), this.#facts());
-    this.oracle.watchData(this.#data);
+    this.oracle.watchData(this.data);
+    // A start that has hung opens whichever domain has the name by then.
+    for (const { node, hypervisor } of this.machines)
+      for (const name of this.data.reusedNames)
+        hypervisor.canOpen.set(name, () => this.data.on(node, name)?.open(node, name) === undefined);
     for (const mirror of createMirrors(this, this.oracle)) this.#mirrors.set(mirror.guest, mirror);
     const { queue, network, machines } = this;
     const deliver = (from: Machine, to: Machine, notice: Notice): void => {
@@ -127,14 +129,14 @@ export class World implements Fleet {
       to.agent?.onNotice(from.identity, notice);
     };
     this.#links =
-      this.#data.size === 0 && ports.jobs === undefined
+      this.data.all.length === 0 && ports.jobs === undefined
         ? undefined
         : new PeerLinks({ queue, network, machines, deliver });
     this.oracle.claims.addConfig(config);
     this.operator = new Operator(this);
     createVoters(config, (host) => this.#byName.get(host)?.disk);
     this.#isBootstrapping = true;
-    startPreexistingGuests(spec, this.#data, (node) => this.machineAt(node));
+    startPreexistingGuests(spec, this.data.first, (node) => this.machineAt(node));
     this.#isBootstrapping = false;
     for (const machine of this.machines) machine.policy = this.policyFor(machine);
     for (let node = 0; node < spec.hosts + spec.witnesses; node++) {
@@ -304,6 +306,7 @@ export class World implements Fleet {
 
   #ports(builds: Builds, flaws: LoopFlaws): HostPorts {
     const { spec } = this;
+    const ids = Prng.stream(spec.seed, "guest ids");
     return {
       queue: this.queue,
       random: Prng.stream(spec.seed, "hosts"),
@@ -328,15 +331,20 @@ export class World implements Fleet {
       },
       reportStores: (from, notice) => this.#send(this.machineAt(from), "*", notice),
       connectedPeers: (node) => this.#links?.peersOf(this.machineAt(node)).map(({ identity }) => identity) ?? [],
-      data: this.#data,
+      data: this.data,
+      randomId: () => ids.bits().toString(16).padStart(8, "0"),
       mirrors: this.#mirrors,
       jobs: spec.faults.some(({ kind }) => kind === "job") ? () => this.oracle.jobs : undefined,
       offered: (node, record) => {
         const machine = this.machineAt(node);
-        if (this.oracle.data.get(record.guest)?.offered(machine, record) !== true) return;
+        if (!this.oracle.offered(machine, record)) return;
         if (this.verbose) this.log(machine.name, recordText(record));
       },
-      unconfirmed: (node, guest) => this.oracle.data.get(guest)?.unconfirmed(this.machineAt(node)),
+      unconfirmed: (node, guest) => {
+        const machine = this.machineAt(node);
+        const record = machine.agent?.records?.machines.startCheck.recordOf(guest);
+        if (record !== undefined) this.oracle.dataOf(record)?.unconfirmed(machine);
+      },
       reported: (node, obstacles) => this.oracle.obstacles?.reported(this.machineAt(node), obstacles),
       log: (where, text) => this.log(where, text),
       verbose: this.verbose,
@@ -390,7 +398,7 @@ export class World implements Fleet {
         spec,
         queue,
         steadyHypervisors: this.#steadyHypervisors,
-        diskOf: (guest) => this.#diskOf(guest),
+        diskOf: (guest) => this.#diskOf(this.data.isReused(guest) ? (this.data.on(node, guest)?.name ?? guest) : guest),
       },
       {
         written: (key, value, batch) => this.#written(node, key, value, batch),
@@ -427,7 +435,7 @@ export class World implements Fleet {
 
   #ended(machine: Machine, process: GuestProcess, by: EndedBy): void {
     if (this.verbose) this.log(machine.name, `${process.guest} is off (${by})`);
-    const oracle = this.oracle.data.get(process.guest);
+    const oracle = this.oracle.dataOn(machine, process.guest);
     if (by === "shutdown" && oracle?.data.spec.writesAtShutdown === true && oracle.lastWrite?.machine === machine) {
       oracle.data.writeFirmware(machine.node, this.queue.scheduled);
       oracle.changed(machine, process);
@@ -444,9 +452,9 @@ export class World implements Fleet {
     this.hash.addTime(this.queue.nowMs);
     this.hash.addName(key);
     this.#taps.onWritten?.(node, key);
-    if (isJobKey(key)) return;
+    if (isJobKey(key) || isDisplacedKey(key)) return;
     const stored = isRecordKey(key) ? (value as StoredRecord | undefined) : undefined;
-    if (stored !== undefined) this.oracle.data.get(stored.guest)?.written(this.machineAt(node), stored);
+    if (stored !== undefined) this.oracle.dataOf(stored)?.written(this.machineAt(node), stored);
     const activates = batch.some((write) => write.key === "voter-active");
     const machine = this.machineAt(node);
     // A register that is copied ahead of a voter change counts as accepted from the activation on.
