@@ -3,6 +3,7 @@ import { join } from "node:path";
 import {
   buildDomain,
   ComparisonCache,
+  derivedIdentity,
   domainSize,
   guestMac,
   guestUuid,
@@ -37,6 +38,23 @@ describe("a guest's derived identity", () => {
   test("has no MAC address collision among 10,000 guests", () => {
     const names = Array.from({ length: 10_000 }, (_, index) => `guest-${index}`);
     expect(new Set(names.map((name) => guestMac(name, 0, ""))).size).toBe(10_000);
+  });
+
+  test("comes from its id under any name, unless that has the UUID of its name", () => {
+    const [ofName, uuid] = [guestUuid("g", "lab"), "6ba7b810-9dad-41d1-80b4-00c04fd430c8"];
+    const derived = [undefined, `${ofName}.0`, uuid, `${uuid}.1.2`].map((id) =>
+      derivedIdentity({ name: "g", id }, "lab"),
+    );
+    const [byName, byId] = [
+      { uuid: ofName, name: "g" },
+      { uuid, name: uuid },
+    ];
+    expect(derived).toEqual([byName, byName, byId, byId]);
+    const texts = ["g", "renamed"].map((name) =>
+      writeXml(withGuestIdentity(domain("<devices><interface/></devices>"), { name, id: uuid }, "lab")),
+    );
+    expect(texts[0]).toBe(texts[1]);
+    expect(texts[0]).toContain(`<mac address='${guestMac(uuid, 0, "lab")}'/>`);
   });
 
   test("is added only where policy states none", () => {

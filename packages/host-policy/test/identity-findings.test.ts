@@ -67,3 +67,26 @@ test("a MAC address of two guests is a warning, whichever hosts they are for", (
     { severity: "warning", message: expect.stringContaining("52:54:00:00:00:07") },
   ]);
 });
+
+describe("a tag berth_id", () => {
+  const id = `${uuids[0]}.1`;
+  const created = (value: string) => ({ meta: [`berth_created=${value}`] });
+  const first = guest("a", uuids[0], "/a", { id, ...created("1.a") });
+  const copy = (uuid: string, more: Partial<GuestPromise> = {}) => guest("b", uuid, "/b", { id, ...more });
+
+  test.each<[string, GuestPromise[], string[]]>([
+    ["two built guests", [guestPromise("a", { id }), guestPromise("b", { id })], ["error b"]],
+    ["a guest that is down", [guestPromise("a", { id, state: "down" }), guestPromise("b", { id })], ["error b"]],
+    ["two guests with one UUID", [guestPromise("a", { id }), guestPromise("b", { id: uuids[0] })], ["error b"]],
+    ["a copied definition", [first, copy(uuids[0])], ["error b"]],
+    ["a copy with another UUID, which comes first", [copy(uuids[1]), first], ["error b"]],
+    ["a copy with another UUID and the same creation", [first, copy(uuids[1], created("1.a"))], ["error b"]],
+    ["a clone of release 0.5.0", [first, copy(uuids[1], created("1.b"))], ["warning b"]],
+    ["a guest whose UUID another one states", [guest("a", uuids[0], "/a"), guestPromise("b", { id })], ["error b"]],
+    ["a deleted guest", [guestPromise("a", { id, state: "delete" }), guestPromise("b", { id })], []],
+    ["guests with their own", [guestPromise("a", { id }), guestPromise("b", { id: uuids[1] })], []],
+  ])("is reported once, at the copy, or not at all for %s", (_, promises, expected) => {
+    const findings = identityFindings(promises, host).filter(({ code }) => code === "GUEST_UUID_TWICE");
+    expect(findings.map(({ severity, message }) => `${severity} ${message.split(" ")[0]}`)).toEqual(expected);
+  });
+});

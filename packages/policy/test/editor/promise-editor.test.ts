@@ -63,3 +63,8 @@ it.each([
     expect.objectContaining({ message: expect.stringContaining(words), position: expect.objectContaining({ line }) }),
   );
 });
+
+it.each(['"web"', "'web'"])("renames the promiser %s and nothing else", (promiser) => {
+  const text = edited(policy.replace('"web"', promiser), (editor) => editor.setName("shop"));
+  expect(text).toBe(policy.replace('"web"', '"shop"'));
+});

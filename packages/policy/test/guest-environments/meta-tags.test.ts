@@ -33,3 +33,36 @@ test.each([
     { severity: "warning", message: expect.stringContaining(advice) },
   ]);
 });
+
+const uuid = "6ba7b810-9dad-41d1-80b4-00c04fd430c8";
+
+function tagged(...tags: readonly string[]) {
+  const { promises, diagnostics } = evaluate(`bundle agent main { guest_environments: "a" environment_host => "any",
+    environment_type => "kvm", environment_resources => a, meta => { ${tags.map((tag) => `"${tag}"`)} }; }
+    body environment_resources a { env_disk => "1024"; }`);
+  return { promise: promises[0], problems: diagnostics.filter(({ code }) => code === "GUEST_META_INVALID") };
+}
+
+test.each([uuid, `${uuid}.0`, `${uuid}.0123abcd.20270101T020000Z-00000000`])("the id %s is read", (id) => {
+  expect(tagged(`berth_id=${id}`, ` berth_id = ${id}`)).toMatchObject({ promise: { id }, problems: [] });
+});
+
+test.each([
+  [["berth_id=db"], "is not an id"],
+  [["berth_id="], "is not an id"],
+  [[`berth_id=${uuid.toUpperCase()}`], "is not an id"],
+  [[`berth_id=${uuid}./etc`], "is not an id"],
+  [[`berth_id=${uuid}.1`, `berth_id=${uuid}.2`], "is given twice"],
+])("the tags %j are an error, because the promise would mean another guest", (tags, why) => {
+  expect(tagged(...tags).problems).toMatchObject([{ severity: "error", message: expect.stringContaining(why) }]);
+});
+
+test("the name of a built disk is read", () => {
+  expect(tagged("berth_disk_file=a-1.qcow2")).toMatchObject({ promise: { diskFile: "a-1.qcow2" }, problems: [] });
+});
+
+test.each(["../a.qcow2", "a.raw", ""])("the disk file %j keeps the guest from being built", (file) => {
+  const { promise } = tagged(`berth_disk_file=${file}`);
+  expect(promise).toMatchObject({ buildProblem: expect.stringContaining("berth_disk_file") });
+  expect(promise).not.toHaveProperty("diskFile");
+});
