@@ -25,7 +25,7 @@ export function displacedBy(next: Successor, last: StateRecord | undefined): rea
   // A copy of a deleted guest's record may remain under its former name, and must not count as its last.
   const isWorthKeeping = (record: StateRecord) =>
     !continuesOn(placesOf(record)) || record.extension?.formerNames !== undefined;
-  const added = last !== undefined && idOf(last) !== idOf(next) && isWorthKeeping(last) ? [summaryOf(last)] : [];
+  const added = last !== undefined && isWorthKeeping(last) ? [summaryOf(last)] : [];
   const all = [...(last === undefined ? [] : displacedOf(last)), ...added]
     .filter(({ id }) => id !== idOf(next))
     .map((each) => ([...each.disks, ...each.firmware].some(isUsed) ? { ...each, wasUsed: true as const } : each));

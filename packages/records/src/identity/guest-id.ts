@@ -28,7 +28,7 @@ export function identify(
 ): ExtensionChange {
   const [before, off] = [last?.extension, next.extension?.off];
   const fresh = { wasRemoved: undefined, wasRewritten: undefined };
-  if (off === "deleted") return { ...fresh, id: undefined, deletedId: last && idOf(last) };
+  if (off === "deleted") return { ...fresh, id: undefined, deletedId: idOf(last ?? next) };
   const tag = ports.promisedId(next.guest);
   const wasRemoved = before?.off === "removed" || before?.wasRemoved === true;
   if (last !== undefined && (off === "removed" ? last.uuid === next.uuid : continuesRecord(ports, last, next.uuid))) {

@@ -29,9 +29,9 @@ export function meaningOf(ports: MeaningPorts, name: GuestId): Meaning {
         ? byUuid(ports, name, uuid)
         : isPromised
           ? (byRenamedDomain(ports, name) ?? byDisks(ports, name, named))
-          : ownRecord(ports, name, named);
+          : lastGuest(name, named);
   if (found === undefined || found.state === "deleted") return newGuest(ports, name, named);
-  if (found.name === name || !isTaken(ports, name, found)) return { is: "known", guest: found };
+  if (!isTaken(ports, name, found)) return { is: "known", guest: found };
   // A stated UUID renames a guest that is promised as down, as it always has.
   if (id === undefined && ports.wantedState(found.name) === "down") return { is: "known", guest: found };
   const remedy = id === undefined ? "give it another one" : "remove its tag berth_id to make it a new guest";
@@ -81,8 +81,8 @@ export function answersTo(id: string, tag: string): boolean {
 }
 
 /** A name that policy does not promise stands for its last guest. */
-function ownRecord(ports: MeaningPorts, name: GuestId, named: readonly KnownGuest[]): KnownGuest | undefined {
-  return ports.records.get(name) !== undefined && named[0]?.name === name ? named[0] : undefined;
+function lastGuest(name: GuestId, named: readonly KnownGuest[]): KnownGuest | undefined {
+  return named[0]?.name === name ? named[0] : undefined;
 }
 
 function byId(ports: MeaningPorts, tag: string, uuid: string): KnownGuest | undefined {
@@ -93,13 +93,13 @@ function byId(ports: MeaningPorts, tag: string, uuid: string): KnownGuest | unde
 function byUuid(ports: MeaningPorts, name: GuestId, uuid: string): KnownGuest | undefined {
   const guests = guestsOfUuid(ports, uuid).filter(({ state }) => state !== "deleted");
   const own = guests.find((each) => each.name === name && each.state !== "displaced");
-  return (guests.length > 1 && guests.find((each) => hasFirstDisk(ports, name, each))) || own || guests[0];
+  return guests.find((each) => hasFirstDisk(ports, name, each)) ?? own ?? guests[0];
 }
 
 /** After `virsh domrename`, only the guest's last host has a domain with the new name and the old UUID. */
 function byRenamedDomain(ports: MeaningPorts, name: GuestId): KnownGuest | undefined {
-  const uuid = ports.definedUuid(name);
-  if (uuid === undefined || uuid === ports.records.get(name)?.uuid) return undefined;
+  const uuid = ports.definedUuid(name) ?? "";
+  if (uuid === ports.records.get(name)?.uuid) return undefined;
   return guestsOfUuid(ports, uuid).find((each) => {
     if (each.name === name || each.state === "deleted") return false;
     // Another host may still have the guest's domain under a name that it has left.
@@ -109,9 +109,9 @@ function byRenamedDomain(ports: MeaningPorts, name: GuestId): KnownGuest | undef
 }
 
 function byDisks(ports: MeaningPorts, name: GuestId, named: readonly KnownGuest[]): KnownGuest | undefined {
-  const free = named.filter((each) => each.state !== "deleted" && (each.name === name || !isTaken(ports, name, each)));
+  const free = named.filter((each) => each.state !== "deleted" && !isTaken(ports, name, each));
   const [last] = free;
-  if (last === undefined || (free.length === 1 && last.name === name && last.state === "present")) return last;
+  if (last === undefined) return undefined;
   const promised = promisedDisks(ports, name, last);
   if (promised === undefined) return last;
   const namesNoDisk = promised.now.builtFile === undefined && promised.now.places.length === 0;

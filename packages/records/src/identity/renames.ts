@@ -86,7 +86,7 @@ export class Renames {
   /** Gives the name to the guest that it means. The owner calls this before a start, once it has the name's last record. */
   *takeName(name: GuestId): Task {
     const ports = this.#ports;
-    const [meant, held] = [this.#elsewhere(name), ports.records.get(name)];
+    const [meant, held] = [this.#meant(name), ports.records.get(name)];
     const epoch = ports.guest(name)?.claim?.epoch ?? 0;
     if (meant?.record === undefined || held === undefined || idOf(held) === meant.id) return;
     if (meant.state !== "displaced" && !this.#hasEnded(meant, name)) return;
@@ -110,24 +110,24 @@ export class Renames {
     );
   }
 
-  /** Returns the guest that the name means, unless the name's record is its newest. */
-  #elsewhere(name: GuestId): KnownGuest | undefined {
+  /** Returns the guest that the name is promised for, unless a later guest has used its files. */
+  #meant(name: GuestId): KnownGuest | undefined {
     const ports = this.#ports;
     const meaning = (ports.wantedState(name) ?? "removed") === "removed" ? undefined : meaningOf(ports, name);
-    if (meaning?.is !== "known" || meaning.guest.record === ports.records.get(name)) return undefined;
+    if (meaning?.is !== "known") return undefined;
     return meaning.guest.summary && wasUsed(meaning.guest.summary) ? undefined : meaning.guest;
   }
 
   #copyFor(name: GuestId): StoredRecord | undefined {
     const ports = this.#ports;
-    const [meant, held] = [this.#elsewhere(name), ports.records.get(name)];
-    const former = meant?.record;
-    if (meant === undefined || former === undefined) return undefined;
+    const [meant, held] = [this.#meant(name), ports.records.get(name)];
+    if (meant?.record === undefined) return undefined;
+    const former = meant.record;
     const isOwn = former.host === versionHost(ports.self);
     if (isOwn && ports.records.isBeingWritten(former)) return undefined;
     if (held === undefined || idOf(held) === meant.id) {
-      const copy = extended(this.#renamed(meant, name), { displaced: held?.extension?.displaced });
-      return this.#isNewer(meant, name) ? copy : undefined;
+      if (!this.#isNewer(meant, name)) return undefined;
+      return extended(this.#renamed(meant, name), { displaced: held?.extension?.displaced });
     }
     // Another guest has had the name. Before a start, only the home may outrank that guest's record, once both are off.
     const view = ports.guest(name);

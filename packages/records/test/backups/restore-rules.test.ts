@@ -122,6 +122,7 @@ describe("a restore of a name that several guests have had", () => {
     ["names one in doubt if the guest has none that early", [of(null, 1), of("u.db", 3)], { atMs: timeOf(1) }, doubt],
     ["ignores an older one in doubt", [of(null, 1), of("u.db", 2)], {}, [2, true]],
     ["ignores one in doubt after the given time", [of("u.db", 1), of(null, 3)], { atMs: timeOf(2) }, [1, true]],
+    ["ignores it for a former guest too", [of("u.x", 1), of(null, 3)], { ...gone, atMs: timeOf(2) }, [1, false]],
     ["ignores one in doubt if the guest is given", [of("u.db", 1), of(null, 2)], { id: "db" }, [1, true]],
     ["takes one in doubt by its name", [of("u.db", 1), of(null, 2)], { name: nameOf(2) }, [2, false]],
   ])("%s", (_, backups, choice, expected) => {

@@ -64,6 +64,11 @@ describe("the next record", () => {
     ["of another domain than the displaced guest", record({}, [disk("/c")], "w"), reused, "w.new", { id: "v" }],
   ])("%s has the right id", (_, next, last, id, promise) => expect(idOf(identified(next, last, promise))).toBe(id));
 
+  test("of a renamed guest that starts without a copy has that guest's id", () => {
+    const host = identityHost({ records: [guest("old", "u.1")], policy: { db: { id: "u" } } });
+    expect(identify({ ...host, randomId: () => "new" }, record({}), undefined).id).toBe("u.1");
+  });
+
   test("of a deletion has no id that release 0.5.0 would pass on", () => {
     const deletion = record({ id: "u.old", off: "deleted", wasRemoved: true });
     expect(identified(deletion, removed).extension).toEqual({ off: "deleted", deletedId: "u.old" });
@@ -88,6 +93,7 @@ test.each<[string, StoredRecord[], HostFacts["policy"], boolean]>([
   ["is stopped, and its name is promised with another UUID", [stoppedGuest], { db: { id: "v" } }, true],
   ["is renamed", [stoppedGuest, renamed], { crm: { id: "u" } }, true],
   ["is renamed, and a new guest has its name", [stoppedGuest, renamed], { crm: { id: "u" }, db: {} }, true],
+  ["is renamed and deleted", [stoppedGuest, extended(renamed, { off: "deleted" })], {}, true],
   ["is removed, and a new guest has its name", [removed], { db: { disks: ["/c"] } }, false],
   [
     "has displaced one with another UUID that returns",

@@ -1,3 +1,4 @@
+import { guestUuid } from "@berth/domain-xml";
 import { describe, expect, test } from "vitest";
 import { answersTo, formerGuests, meaningOf, meantRecord } from "../../src/identity/promise-meaning.ts";
 import { extended } from "../../src/record-extension.ts";
@@ -320,3 +321,15 @@ test.each([
   ["a.12", "a.1", false],
   ["a", "a.1", false],
 ])("the id %s answers to the tag %s: %s", (id, tag, expected) => expect(answersTo(id, tag)).toBe(expected));
+
+test.each([{}, { uuid: "a" }])("the promise %j means the last guest if its disks are unknown", (db) => {
+  const host = identityHost({ records: [succession(kept, guest("db", "a.2", {}, on("/2")))], policy: { db } });
+  expect(meaningOf({ ...host, promisedDisks: () => undefined }, "db")).toMatchObject({ guest: { id: "a.2" } });
+});
+
+test("each host gives the successor of a renamed guest the same UUID", () => {
+  const meanings = [[renamed], [present, renamed]].map((records) =>
+    meaningOf(identityHost({ records, policy: { ...crm.policy, db: {} } }), "db"),
+  );
+  expect(meanings).toEqual(Array(2).fill({ is: "new", uuid: guestUuid("db", "a.1") }));
+});

@@ -177,6 +177,13 @@ describe("a copy under the new name", () => {
       expect(renamesOn({ records, policy: { db: {} } }).followed([name])).toMatchObject({ epoch: 3 });
   });
 
+  test("is not copied back while the original has the same version", () => {
+    const records = [guest("db", "a.1"), guest("crm", "a.1", { formerNames: ["db"], renamedFrom: "db" })];
+    const { followed, seen } = renamesOn({ records, policy: tagged });
+    followed();
+    expect(seen).toEqual([]);
+  });
+
   test("is not made for a name that policy deletes", () => {
     const records = [guest("db", "a.1", { off: "stopped" }), guest("old", "a.1", { formerNames: ["db"] }, version(3))];
     expect(renamesOn({ records, policy: { db: { id: "a", state: "removed" } } }).followed()?.epoch).toBe(1);
@@ -302,6 +309,12 @@ test.each<[string, StoredRecord[], HostFacts["policy"], boolean]>([
   ["its guest is dropped", [guest("db", "a.1")], {}, false],
   ["its guest is promised under another name", [guest("db", "a.1")], { crm: { id: "a" } }, true],
   ["another guest with its UUID is promised", [guest("db", "a.1")], { crm: { id: "a.2" } }, false],
+  [
+    "another known guest with its UUID is promised",
+    [guest("db", "a.1"), guest("crm", "a.2")],
+    { crm: { id: "a.2" } },
+    false,
+  ],
   ["its guest was renamed and dropped", [guest("db", "a.1"), moved], {}, true],
   [
     "its guest was renamed, and is deleted under both names",
@@ -332,4 +345,10 @@ test("peers are asked for no name whose record tells of another guest with the p
   expect(renamesOn({ records: [succession(old, guest("old", "b.1"))], policy }).renames.formerNames(["web"])).toEqual(
     [],
   );
+});
+
+test("no promise is read for a name without a record, or for one that no guest has left", () => {
+  const host = identityHost({ records: [old], policy: { old: {} } });
+  const renames = new Renames({ ...host, promisedId: () => expect.unreachable(), recordChanged() {} }, () => {});
+  expect([renames.successorOf(undefined), renames.hasMoved("old")]).toEqual([undefined, false]);
 });
