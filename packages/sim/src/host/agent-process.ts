@@ -396,8 +396,14 @@ export class AgentProcess {
   /** Reports the guests that have left state here. Needed only if retention is short enough to delete registers. */
   #reportRemains(): void {
     if (this.#ports.settings.retentionMs === undefined) return;
-    const { hypervisor, disk } = this.machine;
-    const recorded = this.#ports.data.names.filter((guest) => storedRecord(disk, guest) !== undefined);
+    const { hypervisor, disk, node } = this.machine;
+    const { data } = this.#ports;
+    // A renamed guest may have left only a domain or a record that is not written yet.
+    const isKnown = (guest: string) =>
+      data.on(node, guest)?.on(node).definitions.has(guest) || this.records?.machines.records.get(guest) !== undefined;
+    const recorded = data.names.filter(
+      (guest) => storedRecord(disk, guest) !== undefined || (data.isReused(guest) && isKnown(guest)),
+    );
     this.handle({ kind: "remains", guests: [...hypervisor.processes.keys(), ...hypervisor.saved.keys(), ...recorded] });
   }
 

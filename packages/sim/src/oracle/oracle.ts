@@ -170,6 +170,7 @@ export class Oracle {
   }
 
   canStartOn(guest: string, machine: Machine, peers: readonly Machine[]): boolean {
+    if (this.#succession?.hasUnknownDomain(guest, machine) === true) return false;
     if (this.#succession?.isUnsettled(guest) === true) return this.#succession.canStartOn(guest, machine, peers);
     return (
       this.data.get(guest)?.canStartOn(machine, peers) !== false &&

@@ -88,10 +88,17 @@ export class SuccessionOracle {
     );
     const data = oracle.data.get(name);
     if (!isComplete || oracle.claims.wasReset || data?.isInWindow !== false || !data.hasDataOn(machine)) return false;
-    if (this.#guests.reusedNames.some((each) => this.#requiresLostRecord(each))) return false;
-    // Only an operator may remove the domain of a guest whose first start has failed, since no record tells of it.
-    const leftovers = this.#guests.conflicts(machine.node, name, data.data);
-    return leftovers.every((other) => oracle.dataOn(machine, other)?.lastWrite !== undefined);
+    return !this.#guests.reusedNames.some((each) => this.#requiresLostRecord(each));
+  }
+
+  /** Only an operator may remove a domain that no record tells of, as a guest's failed first start leaves one. */
+  hasUnknownDomain(name: string, machine: Machine): boolean {
+    const { oracle } = this.#deps;
+    const data = this.#guests.isReused(name) ? oracle.data.get(name)?.data : undefined;
+    return (data === undefined ? [] : this.#guests.conflicts(machine.node, name, data)).some((other) => {
+      const defined = oracle.dataOn(machine, other);
+      return defined?.lastWrite === undefined || !defined.records.some(({ guest }) => guest === other);
+    });
   }
 
   /** A record that could not be written is lost with the agents that had it in memory. */
