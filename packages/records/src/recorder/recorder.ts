@@ -3,6 +3,7 @@
 import {
   type DiskSwitch,
   type GuestId,
+  isRecordCurrent,
   liveDisksIn,
   type RecordedReplicas,
   type SwitchBarrier,
@@ -10,6 +11,7 @@ import {
   versionHost,
 } from "@berth/claims";
 import { reasonOf } from "@berth/model/reason-of";
+import { meantRecord } from "../identity/promise-meaning.ts";
 import type { HistoryPorts } from "../ports.ts";
 import { type ExtensionChange, extended, type GuestHistory } from "../record-extension.ts";
 import type { RecordStore } from "../record-store.ts";
@@ -317,7 +319,9 @@ export class Recorder {
   *#awaitLostRecord(guest: GuestId): Task {
     const ports = this.#ports;
     const isLost = () =>
-      ports.isActive(guest) && ports.records.get(guest) === undefined && ports.guest(guest)?.record !== undefined;
+      ports.isActive(guest) &&
+      !isRecordCurrent(ports.records.get(guest), ports.guest(guest)?.record?.version) &&
+      meantRecord(ports, guest) === undefined;
     while (isLost() && !this.#isStopped && ports.nowMs() < this.#beganMs + lostRecordMs) yield* sleep(ports, 100);
   }
 

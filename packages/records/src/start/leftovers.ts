@@ -28,12 +28,13 @@ export function leftoversOf(ports: LeftoverPorts, guest: GuestId): Leftovers {
   const stated = ports.promisedUuid(guest);
   const uuid = stated ?? record?.uuid;
   const isHome = held?.host === versionHost(ports.self);
-  // A typing error in a stated UUID must not undefine a guest. A tag or a disk is evidence that another one is meant.
-  const isTagged = ports.promisedId(guest) !== undefined;
+  // A typing error in a stated UUID must not undefine a guest. A tag, a disk or a known UUID shows that another is meant.
+  const isCertain = () =>
+    ports.promisedId(guest) !== undefined || (record === undefined && meaningOf(ports, guest).is === "known");
   const isOthers = (domain: DefinedDomain) =>
     guestsNamed(ports, guest).some(
       ({ uuid, name, state }) =>
-        uuid === domain.uuid && (isTagged || name !== guest || (stated === undefined && state !== "deleted")),
+        uuid === domain.uuid && (isCertain() || name !== guest || (stated === undefined && state !== "deleted")),
     );
   if (uuid === undefined) return { superseded: ports.inactiveDomains(guest, "").filter(isOthers) };
   // Unless policy states a UUID, the guest is whatever an operator has defined under its name at its home.

@@ -63,6 +63,12 @@ describe("after a reuse of its name", () => {
     ]);
   });
 
+  test("the successor's domain is no obstacle on its home if policy states the earlier guest's UUID", () => {
+    const { check, world } = rolledBack({}, uuid, { host: "h2", applied: true });
+    world.inactive = [{ name: "db1", uuid: "clone" }];
+    expect(check.leftovers("db1")).toEqual({ superseded: world.inactive });
+  });
+
   test("a guest is refused on a host that has another file at its disk's path", () => {
     const { start, world } = rolledBack({ host: "h1" }, uuid);
     world.files.set("/vm/db", present("other"));

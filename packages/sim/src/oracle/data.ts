@@ -192,13 +192,15 @@ export class DataOracle {
 
   chosen(register: string, now: ChosenClaim, before: ChosenClaim | undefined): void {
     const name = this.#sharesNames ? register : this.data.name;
-    if (now.era !== this.#era && this.#last !== undefined) this.#changedMs.push(undefined);
-    if (now.era !== this.#era) this.#released = undefined;
-    if (now.era !== this.#era) this.#forgetLostRecords();
+    const isNewEra = now.era !== this.#era;
+    if (isNewEra && this.#last !== undefined) this.#changedMs.push(undefined);
+    if (isNewEra) this.#released = undefined;
+    if (isNewEra) this.#forgetLostRecords();
     this.#era = now.era;
     const version = this.#versionIn(name, now);
     if (this.#sharesNames && version === undefined) return;
-    this.#required = version;
+    // The register of a former name goes on naming an older record.
+    if (!this.#sharesNames || isNewEra || isRecordCurrent(version, this.#required)) this.#required = version;
     this.#confirm(version);
     if (now.value.owner !== null) return;
     // A release must carry the owner's last version, so it closes the window even if a bug has dropped the version.

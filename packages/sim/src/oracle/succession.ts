@@ -56,7 +56,7 @@ export class SuccessionOracle {
     ];
     this.#offered.add(`${record.guest} ${record.epoch}.${record.serial}`);
     // An owner that has lost its running guest's record, and gets it from no peer, cannot know the id.
-    const isLost = machine.agent?.records?.machines.records.get(record.guest) === undefined && record.applied;
+    const isLost = machine.agent?.records?.machines.records.get(record.guest)?.uuid !== record.uuid && record.applied;
     if (isLost && machine.hypervisor.processes.get(record.guest)?.executions) this.#ids.delete(data);
     if (foreign.length > 0) this.#report(`${machine.name} has a record of ${data.name} with ${foreign.join(", ")}`);
   }
