@@ -14,3 +14,8 @@ export function withDigest(firmware: RecordedFirmware, digest: (text: string) =>
 export function hasSameContent(one: RecordedFirmware, other: RecordedFirmware): boolean {
   return one.ids.some((id) => id.startsWith(prefix) && other.ids.includes(id));
 }
+
+/** Returns the entry without what identifies its file, so that no host takes its own file for the original. */
+export function contentOnly(firmware: RecordedFirmware): RecordedFirmware {
+  return { ...firmware, ids: firmware.ids.filter((id) => id.startsWith(prefix)), inode: "" };
+}

@@ -107,7 +107,9 @@ export class RecordStore {
     const hasDisplaced = !isSameGuest && this.#setAside(other);
     const kept = isSameGuest || held === newest ? this.earlierFirmware(guest) : [];
     const others = (isSameGuest && other?.firmware) || [];
-    const known = order > 0 ? [...others, ...kept] : [...kept, ...others];
+    // A displaced guest may return from a copy that has come through a witness.
+    const setAside = this.#displaced.find((each) => idOf(each) === idOf(newest))?.firmware ?? [];
+    const known = [...(order > 0 ? [...others, ...kept] : [...kept, ...others]), ...setAside];
     const firmware = newest.firmware.map((entry) => {
       const [same] = order === 0 ? copiesFor(entry, others) : [];
       const { files } = same ?? copiesFor(entry, known).find((each) => hasSameContent(entry, each)) ?? {};

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { withDigest } from "../src/firmware-digest.ts";
+import { contentOnly, withDigest } from "../src/firmware-digest.ts";
 import { RecordStore, type StoreEntry } from "../src/record-store.ts";
 import { isComplete, type RecordedFirmware, type StoredRecord } from "../src/state-record.ts";
 import { call, type Outcome, run } from "../src/task.ts";
@@ -246,6 +246,13 @@ describe("the record of a guest whose name goes to another", () => {
     const { store, offer } = slowStore([guest("a", 1, { disks: [] })]);
     offer(guest("b", 2));
     expect(store.displaced).toEqual([]);
+  });
+
+  it("completes the record with which its guest returns from another host", () => {
+    const { store, offer } = slowStore([guest("a", 1, { firmware: [keys("own")] })]);
+    offer(guest("b", 2));
+    offer(guest("a", 3, { firmware: [contentOnly(atWitness(keys("own")))] }));
+    expect(store.get("db1")?.firmware[0]?.files).toEqual({ permall: "own" });
   });
 
   it("gives the other none of its firmware state", () => {

@@ -10,6 +10,7 @@ import {
   versionHost,
 } from "@berth/claims";
 import { withDomainName } from "@berth/domain-xml";
+import { contentOnly } from "../firmware-digest.ts";
 import type { BasePorts } from "../ports.ts";
 import { extended, rememberedMax } from "../record-extension.ts";
 import type { RecordStore } from "../record-store.ts";
@@ -163,7 +164,7 @@ export class Renames {
       return renamed({ ...last, applied: last.applied && last.host === versionHost(self) }, name);
     const former = withOwnVariables(records, last, name);
     // A later guest may have written to the very files, so local firmware state is installed from the record.
-    const firmware = former.firmware.map((each) => (each.shared ? each : { ...each, ids: [], inode: "" }));
+    const firmware = former.firmware.map((each) => (each.shared ? each : contentOnly(each)));
     const returned = extended({ ...former, firmware, applied: false }, { id, off: "wanted", isReturning: true });
     return former.guest === name ? returned : extended(renamed(returned, name), { renamedFrom: undefined });
   }

@@ -24,6 +24,7 @@ import { storedRecord } from "../data/record-files.ts";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { Machine } from "../host/machine.ts";
 import type { EventQueue } from "../time/event-queue.ts";
+import { uuidOf } from "../world/guest-uuid.ts";
 import type { ChosenClaim, ClaimOracle } from "./claims.ts";
 import { GivenRecords } from "./given-records.ts";
 import type { ViolationCode } from "./violation.ts";
@@ -198,7 +199,8 @@ export class DataOracle {
     if (isNewEra) this.#forgetLostRecords();
     this.#era = now.era;
     const version = this.#versionIn(name, now);
-    if (this.#sharesNames && version === undefined) return;
+    // A release that is chosen after another name has claimed the guest comes too late for that claim.
+    if (this.#sharesNames && (version === undefined || this.#claimedName() !== name)) return;
     // The register of a former name goes on naming an older record.
     if (!this.#sharesNames || isNewEra || isRecordCurrent(version, this.#required)) this.#required = version;
     this.#confirm(version);
@@ -290,6 +292,12 @@ export class DataOracle {
   #forgetLostRecords(): void {
     const held = this.#deps.machines.filter(({ powered }) => powered).flatMap((machine) => this.#given.of(machine));
     this.#records = this.#records.filter((record) => held.some((each) => isRecordCurrent(each, record)));
+  }
+
+  #claimedName(): string | undefined {
+    const register = `uuid/${uuidOf(this.data.name)}`;
+    const claim = this.#deps.claims.owner(register);
+    return claim && decodeRegister(register, claim.value).heldBy;
   }
 
   /** Returns the version that a register names, unless it is that of another guest's record. */

@@ -74,8 +74,9 @@ export class SuccessionOracle {
     const record = machine.agent?.records?.machines.startCheck.recordOf(name);
     if (record?.uuid !== uuidOf(data.name)) return;
     const before = this.#ids.get(data) ?? idOf(record);
-    // An id counts only once a majority has its record.
-    if (before !== idOf(record) && oracle.dataOn(machine, name)?.isInWindow === false)
+    // An id counts only once a majority has the version of its record, and is lost with that record.
+    const { isInWindow = true, records = [] } = oracle.dataOn(machine, name) ?? {};
+    if (before !== idOf(record) && !isInWindow && records.some((each) => idOf(each) === before))
       this.#report(`${data.name} has had the id ${before}, and executes on ${machine.name} as ${idOf(record)}`);
     this.#ids.set(data, idOf(record));
   }
@@ -88,7 +89,17 @@ export class SuccessionOracle {
     );
     const data = oracle.data.get(name);
     if (!isComplete || oracle.claims.wasReset || data?.isInWindow !== false || !data.hasDataOn(machine)) return false;
-    return !this.#guests.reusedNames.some((each) => this.#requiresLostRecord(each));
+    if (this.#guests.reusedNames.some((each) => this.#requiresLostRecord(each))) return false;
+    // Hosts do not exchange the records that they have set aside, and a failed write can lose one.
+    const last = data.records.at(-1);
+    const hasLast = ({ agent }: Machine) => {
+      const store = agent?.records?.machines.records;
+      const held = [...(store?.displaced ?? []), ...(store?.withUuid(last?.uuid ?? "") ?? [])];
+      return held.some((each) => each.uuid === last?.uuid && isRecordCurrent(each, last));
+    };
+    return (
+      last === undefined || machines.some((each) => (each === machine || each.identity === last.host) && hasLast(each))
+    );
   }
 
   /** Only an operator may remove a domain that no record tells of, as a guest's failed first start leaves one. */
