@@ -3,6 +3,7 @@
 import { stepTraits } from "@berth/records/jobs/job";
 import * as z from "zod";
 import { backUp, verifyBackups } from "./backups/backup.ts";
+import { deleteBackups } from "./backups/delete-backups.ts";
 import { restore } from "./backups/restore.ts";
 import { clone } from "./clone/clone.ts";
 import { deleteGuest } from "./delete/delete.ts";
@@ -32,6 +33,7 @@ const rows = [
   verifyReplicas,
   backUp,
   verifyBackups,
+  deleteBackups,
   restore,
 ] as const;
 

@@ -11,7 +11,7 @@ import type { BackupStore } from "./backups/backup-store.ts";
 export type BackupAccess = Pick<
   BackupStore,
   | "directory"
-  | "catalog"
+  | "catalogOf"
   | "choice"
   | "guest"
   | "idOf"

@@ -131,9 +131,22 @@ const task = z.discriminatedUnion("kind", [
   /** A guest that has never run gets an id that derives from `id`. */
   z.object({ kind: z.literal("identify"), id: z.guid() }),
   z.object({ kind: z.literal("take-name"), from: guest, guestId: text }),
-  z.object({ kind: z.literal("back-up"), of: guest }),
+  /** `version` is that of the manifest. It is absent while a member runs release 0.5.0, which must read that. */
+  z.object({
+    kind: z.literal("back-up"),
+    of: guest,
+    isFull: z.boolean().optional(),
+    isScheduled: z.boolean().optional(),
+    version: z.literal(2).optional(),
+  }),
+  z.object({ kind: z.literal("delete-backups"), of: guest, names: z.array(text), id: text.optional() }),
   /** Without `of`, it verifies all backups of the fleet. `root` is its folder in another directory. */
-  z.object({ kind: z.literal("verify-backups"), of: guest.optional(), root: path.optional() }),
+  z.object({
+    kind: z.literal("verify-backups"),
+    of: guest.optional(),
+    root: path.optional(),
+    isDue: z.boolean().optional(),
+  }),
   /** With `ifLost`, only a guest whose disks are proven lost gets new ones. The UUID of a copy is `id`. */
   z.object({
     kind: z.literal("restore"),

@@ -7,6 +7,7 @@ import type { SetupOptions } from "../backups/set-up.ts";
 import { addSourceOptions, readSource, type SourceOptions } from "../backups/source-options.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
+import { confirmLoss } from "../core/confirm.ts";
 import { addOutputOptions, outputChoice } from "../core/options.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
@@ -39,7 +40,26 @@ export function define(command: Command, session: Session): void {
     .summary("back a guest up now")
     .description("Backs a guest up now, or all guests one after the other.")
     .argument("[guest]", "guest/NAME or NAME (default: every guest that is not excluded)")
-    .action((text: string | undefined, options: JobOptions) => create(text, options, session));
+    .option("--full", "begin a new chain")
+    .action((text: string | undefined, options: CreateOptions) => create(text, options, session));
+  addChangeOptions(command.command("delete"))
+    .summary("delete backups")
+    .description("Deletes backups of a guest. One on which another backup is based stays.")
+    .argument("<guest>", "guest/NAME or NAME, also of a deleted guest")
+    .argument("[backup...]", "as in `berth backup list`")
+    .option("--id <id>", "delete all backups of this guest, as in `berth get former-guests`")
+    .action(async (text: string, backups: string[], options: JobOptions & { readonly id?: string }) => {
+      if ((options.id === undefined) === (backups.length === 0))
+        throw new CliError("USAGE", "name either some backups or --id");
+      await runJob(
+        { kind: "delete-backups", guest: parseGuest(text), backups, id: options.id },
+        options,
+        session,
+        async () => {
+          if (!options.dryRun) await confirmLoss([], options, session);
+        },
+      );
+    });
   addAgentOptions(addOutputOptions(addSourceOptions(command.command("list"))))
     .summary("list backups")
     .description("Lists the backups of a guest, or the last one of every guest, including deleted ones.")
@@ -59,11 +79,17 @@ export function define(command: Command, session: Session): void {
 
 type ListOptions = AgentOptions & OutputChoice & SourceOptions;
 
-async function create(text: string | undefined, options: JobOptions, session: Session): Promise<void> {
+type CreateOptions = JobOptions & { readonly full?: true };
+
+async function create(text: string | undefined, options: CreateOptions, session: Session): Promise<void> {
   if (text === undefined && options.plan !== undefined) throw new CliError("USAGE", "--plan needs a guest");
   const done: string[] = [];
   const backUp = async (guest: string) => {
-    await runJob({ kind: "back-up", guest }, { ...options, isOneOfMany: text === undefined }, session);
+    await runJob(
+      { kind: "back-up", guest, full: options.full },
+      { ...options, isOneOfMany: text === undefined },
+      session,
+    );
     if (!options.dryRun) done.push(guest);
   };
   const failed = await (text === undefined

@@ -20,6 +20,7 @@ interface Options extends JobOptions, SourceOptions {
   readonly backup?: string;
   readonly id?: string;
   readonly keptDisks?: true;
+  readonly force?: true;
   readonly as?: string;
   readonly pool?: string;
   readonly host?: string;
@@ -36,6 +37,7 @@ export function define(command: Command, session: Session): void {
     .option("--backup <name>", "use this backup, as in `berth backup list`")
     .option("--id <id>", "restore this earlier guest of the name, as in `berth get former-guests`")
     .option("--kept-disks", "with --id: promise it again on the disks that it has kept, instead of using a backup")
+    .option("--force", "use a backup that is suspect")
     .option("--as <name>", "restore a copy beside the guest, with its own identity and its links down")
     .option("--pool <name>", "the pool of the new disks (default: where the old ones are)")
     .option("--host <class>", "hosts that may run a guest which policy does not promise (default: as before)")
@@ -59,6 +61,7 @@ async function restore(text: string | undefined, options: Options, session: Sess
     backup,
     id,
     kept_disks: keptDisks,
+    force: options.force,
     as,
     pool,
     host_class: hostClass,

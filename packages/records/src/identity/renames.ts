@@ -2,6 +2,7 @@
 
 import {
   compareStateVersions,
+  formerNameIn,
   type GuestId,
   isRecordCurrent,
   nextStateVersion,
@@ -9,6 +10,7 @@ import {
   versionHost,
 } from "@berth/claims";
 import { withDomainName } from "@berth/domain-xml";
+import { contentOnly } from "../firmware-digest.ts";
 import type { BasePorts } from "../ports.ts";
 import { extended, rememberedMax } from "../record-extension.ts";
 import type { RecordStore } from "../record-store.ts";
@@ -21,8 +23,7 @@ import { type MeaningPorts, meaningOf, meantRecord } from "./promise-meaning.ts"
 import { hasRequiredRecord } from "./required-record.ts";
 
 export interface RenamePorts extends Pick<BasePorts, "self" | "guest">, MeaningPorts {
-  readonly records: MeaningPorts["records"] &
-    Pick<RecordStore, "offer" | "guests" | "isBeingWritten" | "withFirmwareAt">;
+  readonly records: MeaningPorts["records"] & Pick<RecordStore, "offer" | "isBeingWritten" | "withFirmwareAt">;
   recordChanged(guest: GuestId): void;
 }
 
@@ -86,17 +87,17 @@ export class Renames {
   /** Gives the name to the guest that it means. The owner calls this before a start, once it has the name's last record. */
   *takeName(name: GuestId): Task {
     const ports = this.#ports;
-    const [meant, held] = [this.#elsewhere(name), ports.records.get(name)];
+    const [meant, held] = [this.#meant(name), ports.records.get(name)];
     const epoch = ports.guest(name)?.claim?.epoch ?? 0;
     if (meant?.record === undefined || held === undefined || idOf(held) === meant.id) return;
-    if (meant.state !== "displaced" && !this.#hasEnded(meant)) return;
+    if (meant.state !== "displaced" && !this.#hasEnded(meant, name)) return;
     yield* attempt(this.#store(this.#raised(meant, held, epoch), true));
   }
 
   /** Raises the guest's record above a version of its former name that its register names. The owner calls this. */
   *outrank(name: GuestId, required: StateVersion | undefined): Task {
     const ports = this.#ports;
-    const held = ports.records.get(name);
+    const held = meantRecord(ports, name);
     if (held === undefined || isRecordCurrent(held, required) || !hasRequiredRecord(ports, name, required)) return;
     const version = { ...nextStateVersion(held.host, 0, held, required), host: held.host };
     yield* attempt(this.#store({ ...held, ...version }, true));
@@ -110,24 +111,24 @@ export class Renames {
     );
   }
 
-  /** Returns the guest that the name means, unless the name's record is its newest. */
-  #elsewhere(name: GuestId): KnownGuest | undefined {
+  /** Returns the guest that the name is promised for, unless a later guest has used its files. */
+  #meant(name: GuestId): KnownGuest | undefined {
     const ports = this.#ports;
     const meaning = (ports.wantedState(name) ?? "removed") === "removed" ? undefined : meaningOf(ports, name);
-    if (meaning?.is !== "known" || meaning.guest.record === ports.records.get(name)) return undefined;
+    if (meaning?.is !== "known") return undefined;
     return meaning.guest.summary && wasUsed(meaning.guest.summary) ? undefined : meaning.guest;
   }
 
   #copyFor(name: GuestId): StoredRecord | undefined {
     const ports = this.#ports;
-    const [meant, held] = [this.#elsewhere(name), ports.records.get(name)];
-    const former = meant?.record;
-    if (meant === undefined || former === undefined) return undefined;
+    const [meant, held] = [this.#meant(name), ports.records.get(name)];
+    if (meant?.record === undefined) return undefined;
+    const former = meant.record;
     const isOwn = former.host === versionHost(ports.self);
     if (isOwn && ports.records.isBeingWritten(former)) return undefined;
     if (held === undefined || idOf(held) === meant.id) {
-      const copy = extended(this.#renamed(meant, name), { displaced: held?.extension?.displaced });
-      return this.#isNewer(meant, name) ? copy : undefined;
+      if (!this.#isNewer(meant, name)) return undefined;
+      return extended(this.#renamed(meant, name), { displaced: held?.extension?.displaced });
     }
     // Another guest has had the name. Before a start, only the home may outrank that guest's record, once both are off.
     const view = ports.guest(name);
@@ -138,9 +139,11 @@ export class Renames {
   }
 
   /** Whether the guest's last run under its former name is over, and this host has the record of that run. */
-  #hasEnded(guest: KnownGuest): boolean {
+  #hasEnded(guest: KnownGuest, name: GuestId): boolean {
     const view = this.#ports.guest(guest.name);
-    return typeof view?.claim?.owner !== "string" && isRecordCurrent(guest, view?.requiredRecord);
+    // A crash leaves a claim that nobody releases once its name is dropped. The new claim has taken the UUID from it.
+    const isTakenOver = formerNameIn(this.#ports.guest(name)?.record?.version)?.matches(guest.name) === true;
+    return (isTakenOver || typeof view?.claim?.owner !== "string") && isRecordCurrent(guest, view?.requiredRecord);
   }
 
   /** The copy keeps the host of the original, because that host has the guest's local disks. */
@@ -161,7 +164,7 @@ export class Renames {
       return renamed({ ...last, applied: last.applied && last.host === versionHost(self) }, name);
     const former = withOwnVariables(records, last, name);
     // A later guest may have written to the very files, so local firmware state is installed from the record.
-    const firmware = former.firmware.map((each) => (each.shared ? each : { ...each, ids: [], inode: "" }));
+    const firmware = former.firmware.map((each) => (each.shared ? each : contentOnly(each)));
     const returned = extended({ ...former, firmware, applied: false }, { id, off: "wanted", isReturning: true });
     return former.guest === name ? returned : extended(renamed(returned, name), { renamedFrom: undefined });
   }
@@ -172,8 +175,10 @@ export class Renames {
     const [former, held, view] = [record as StoredRecord, ports.records.get(name), ports.guest(name)];
     if (held !== undefined && compareStateVersions(former, held) <= 0) return false;
     const required = view?.record?.version ?? view?.requiredRecord;
-    if (required?.epoch === former.epoch && required.host === former.host && !isRecordCurrent(held, required))
-      return true;
+    const isRequired =
+      formerNameIn(required)?.matches(former.guest) ??
+      (required?.epoch === former.epoch && required.host === former.host);
+    if (isRequired && !isRecordCurrent(held, required)) return true;
     if (former.extension === undefined || (state !== "displaced" && !this.#hasLeftName(former))) return false;
     const isRelated =
       held?.extension?.formerNames?.includes(former.guest) || former.extension.formerNames?.includes(name);

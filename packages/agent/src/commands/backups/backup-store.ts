@@ -148,9 +148,27 @@ export class BackupStore {
     return own && withDomainName(own.xml, name);
   }
 
-  /** Reads a directory, and says whose each backup is. @param uuid limits the result to one UUID */
-  async catalog(directory = this.directory(), uuid?: string): Promise<Catalog> {
+  /** Reads the folder of one UUID, and says whose each backup is. */
+  async catalog(uuid: string, directory = this.directory()): Promise<Catalog> {
     return withOwners(await directory.catalog(uuid), (each) => possibleOwners(this.#deps, each));
+  }
+
+  /** Reads one folder at a time, because all of them may not fit into memory. */
+  async *catalogs(directory = this.directory()): AsyncGenerator<Catalog> {
+    for (const uuid of (await directory.stamps()).keys()) yield await this.catalog(uuid, directory);
+  }
+
+  /** Reads the folders of all guests that have or have had a name. */
+  async catalogOf(guest: GuestId, directory = this.directory()): Promise<Catalog> {
+    const known = [this.guest(guest)?.identity, ...this.#deps.startCheck.guestsNamed(guest)];
+    const uuids = new Set([...known.flatMap((each) => each?.uuid ?? []), ...(await directory.uuidsMentioning(guest))]);
+    const all: Catalog[] = [];
+    for (const uuid of uuids) all.push(await this.catalog(uuid, directory));
+    return {
+      backups: all.flatMap(({ backups }) => backups),
+      unreadable: all.flatMap(({ unreadable }) => unreadable),
+      unfinished: all.flatMap(({ unfinished }) => unfinished),
+    };
   }
 
   /** Says what is known of a name when its backups are chosen. */

@@ -21,9 +21,10 @@ import type { BackedUpDisk } from "@berth/records/backups/catalog";
 import { hasNewerFirmware, presentTargets } from "@berth/records/backups/restore-rules";
 import { idOf } from "@berth/records/state-record";
 import { uuidIn } from "@berth/records/written-disks";
+import { reasonOf } from "@berth/runtime/agent-error";
 import type { Pool } from "@berth/runtime/config/pool";
 import { imageFiles } from "@berth/storage";
-import { BackupImages, serveImage } from "@berth/storage/backups";
+import { BackupImages, readImageAsAnyUser } from "@berth/storage/backups";
 import { requireSpace, withinReserve } from "../shared/free-space.ts";
 import { planCreation } from "../shared/job-files.ts";
 import { requireSafeShutdown } from "../shared/shutdown-check.ts";
@@ -131,8 +132,13 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
       if (restores !== "everything") throw refusal(`the disks of ${guest} have reappeared, so nothing was done`);
       if (!keepsFirmware) await deps.backups.firmware.fetch(subject.jobId, task.source);
       await using _kept = await opened.directory.keepWhileReading(opened.chain, subject.jobId);
-      await verifyChain(opened, control);
-      await creation.run(control);
+      await verifyChain(opened, control, true);
+      await creation.run(control).catch(async (error: unknown) => {
+        // A failed checksum is only a read error to qemu-img.
+        if (!control.signal.aborted && reasonOf(error).includes("while reading"))
+          await verifyChain(opened, control, false);
+        throw error;
+      });
       if (!keepsFirmware) await deps.backups.spreadFirmware(subject.jobId, task.source, reachableHosts(deps));
     },
   };
@@ -174,10 +180,16 @@ function withPresentTargets(opened: Awaited<ReturnType<typeof openBackup>>, pres
   };
 }
 
-async function verifyChain({ directory, chain }: OpenBackup, control: TaskControl): Promise<void> {
+/** @param onlyTables leaves the data to the checksums that the copy checks */
+async function verifyChain({ directory, chain }: OpenBackup, control: TaskControl, onlyTables: boolean): Promise<void> {
   for (const [index, backup] of chain.entries()) {
     const onProgress = (fraction: number) => control.onProgress((index + fraction) / chain.length, "verifying");
-    const problem = await checkBackup(directory, backup, { ...control, onProgress }, true);
+    const progress = { ...control, onProgress };
+    // A full verification stores its verdict, which may end an earlier one.
+    const isQuick = onlyTables && backup.check?.problem === undefined && backup.disks.every(({ method }) => method);
+    if (isQuick && (await new BackupImages(directory, backup).findDamage(backup, progress, true)) === undefined)
+      continue;
+    const problem = await checkBackup(directory, backup, progress, true);
     if (problem !== undefined)
       throw refusal(`the backup ${backup.name} is damaged: ${problem}; choose another one with --at`);
   }
@@ -215,7 +227,7 @@ async function planDisks(
   const fillEach = async (control: TaskControl, fillOf: (index: number) => Fill) => {
     for (const [index, { target }] of disks.entries()) {
       const onProgress = (fraction: number) => control.onProgress((index + fraction) / disks.length, "copying");
-      await serveImage(opened.imageOf(target), control.signal, (image, signal) =>
+      await readImageAsAnyUser(opened.imageOf(target), control.signal, (image, signal) =>
         fillOf(index)(image, { ...control, signal, onProgress }),
       );
     }

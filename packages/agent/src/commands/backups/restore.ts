@@ -31,6 +31,7 @@ const command = onGuest("restore", {
     .describe("The last backup up to the end of this minute, second or fraction is used."),
   backup: z.string().max(64).optional().describe("The name of one backup."),
   id: idField,
+  force: z.boolean().optional().describe("Accepts a backup that is suspect."),
   kept_disks: z
     .boolean()
     .optional()
@@ -97,9 +98,15 @@ async function choose(request: Request, backups: BackupAccess, fleet: FleetAcces
   const { guest, as, key, at, if_lost: ifLost } = request;
   const isForeign = key !== undefined && !backups.isOwnKey(key);
   const present = isForeign ? undefined : backups.guest(guest);
-  const catalog = await backups.catalog(backups.directory(request.from, key));
+  const catalog = await backups.catalogOf(guest, backups.directory(request.from, key));
   const known = isForeign ? { guest } : backups.choice(guest);
-  const choice = { ...known, id: request.id, name: request.backup, atMs: at ? endOf(at) : undefined };
+  const choice = {
+    ...known,
+    id: request.id,
+    acceptsSuspect: request.force,
+    name: request.backup,
+    atMs: at ? endOf(at) : undefined,
+  };
   const { backup, isOwn, earlierDamage } = asRefused(guest, () => chooseBackup(catalog, choice));
   const mode: Mode = as !== undefined ? "copy" : isForeign ? "foreign" : present === undefined ? "add" : "replace";
   const besideIt = "Restore it beside that one with --as NAME.";

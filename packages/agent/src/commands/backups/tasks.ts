@@ -3,18 +3,23 @@ import type { TaskRows } from "../shared/task-context.ts";
 import { planner } from "../shared/task-planners.ts";
 import { volumeCreation } from "../volumes/volume-creation.ts";
 import { backUp } from "./backup-task.ts";
+import { planBackupDeletion } from "./delete-backups.ts";
 import { restore } from "./restore-task.ts";
 import { useRestored } from "./use-restored.ts";
 import { verifyBackups } from "./verify-backups.ts";
 
-export const backupTasks: TaskRows<"back-up" | "verify-backups" | "restore" | "use-restored"> = {
+export const backupTasks: TaskRows<"back-up" | "verify-backups" | "delete-backups" | "restore" | "use-restored"> = {
   "back-up": {
-    plan: planner((subject, { of }) => backUp({ ...subject, guest: of })),
+    plan: planner((subject, task) => backUp({ ...subject, guest: task.of }, task)),
     text: (_guest, { of }) => `back up ${of}`,
   },
   "verify-backups": {
     plan: planner(({ deps }, task) => verifyBackups(deps, task)),
     text: (_guest, { of }) => `verify the backups of ${of ?? "all guests"}`,
+  },
+  "delete-backups": {
+    plan: planner(({ deps }, task) => planBackupDeletion(deps, task)),
+    text: (_guest, { of, names, id }) => `delete the backups ${id ?? names.join(" ")} of ${of}`,
   },
   restore: {
     plan: planner(restore),

@@ -20,7 +20,7 @@ export function withExport<Result>(
   { deps, guest, signal, warn }: Pick<DiskGuest, "deps" | "guest"> & Pick<TaskControl, "signal" | "warn">,
   images: GuestImages,
   targets: readonly string[],
-  use: (disks: ExportedDisks, signal: AbortSignal) => Promise<Result>,
+  use: (disks: ExportedDisks, signal: AbortSignal, scratchFiles: ReadonlyMap<string, string>) => Promise<Result>,
   atMoment = async () => {},
 ): Promise<Result> {
   const around = (capture: () => Promise<void>) => withFrozenFileSystems(images, warn, () => capture().then(atMoment));

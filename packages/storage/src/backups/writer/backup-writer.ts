@@ -4,7 +4,7 @@
  */
 import { readFileSync, writeSync } from "node:fs";
 import { isMainThread, type MessagePort, parentPort, workerData } from "node:worker_threads";
-import { DamagedList } from "./block-list.ts";
+import { DamagedFile } from "./block-list.ts";
 import { type CheckRequest, checkFiles } from "./check-files.ts";
 import { type CopyRequest, copyDisk } from "./copy-disk.ts";
 import { serveBatches } from "./reader-pool.ts";
@@ -28,7 +28,7 @@ async function main(): Promise<void> {
         : checkFiles(request, onProgress);
     process.stdout.write(`${JSON.stringify({ result })}\n`);
   } catch (error) {
-    if (error instanceof DamagedList) process.stdout.write(`${JSON.stringify({ damagedList: error.message })}\n`);
+    if (error instanceof DamagedFile) process.stdout.write(`${JSON.stringify({ damagedBase: error.message })}\n`);
     else {
       writeSync(2, `${(error as Error).message}\n`);
       process.exit(1);

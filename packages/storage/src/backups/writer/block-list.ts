@@ -13,7 +13,11 @@ export interface ListFile {
   readonly sha256: string;
 }
 
-export class DamagedList extends Error {}
+export class DamagedFile extends Error {
+  constructor(path: string) {
+    super(`${path} is missing or damaged`);
+  }
+}
 
 export class BlockListReader {
   readonly #file: ListFile;
@@ -60,7 +64,7 @@ export class BlockListReader {
     if (this.#digest.digest("hex") !== this.#file.sha256) throw this.#damage();
   }
 
-  #damage(): DamagedList {
-    return new DamagedList(`${this.#file.path} is missing or damaged`);
+  #damage(): DamagedFile {
+    return new DamagedFile(this.#file.path);
   }
 }

@@ -6,6 +6,8 @@ export const windowClusters = clusterBytes / 8;
 export const windowBytes = windowClusters * clusterBytes;
 /** A cluster's digest is the beginning of its SHA-256. That of a cluster of zeros is all zeros. */
 export const digestBytes = 16;
+/** Each thread has its own connection to the export. */
+export const threadsMax = 8;
 
 export function clustersIn(bytes: number): number {
   return Math.ceil(bytes / clusterBytes);

@@ -1,5 +1,6 @@
 /** Writes the backup of one disk: its image, and the list of the clusters in that. */
-import { entryBytes } from "./block-list.ts";
+import { statSync } from "node:fs";
+import { DamagedFile, entryBytes } from "./block-list.ts";
 import type { ReadBatch } from "./cluster-reader.ts";
 import { clusterBytes, digestBytes } from "./clusters.ts";
 import { CopyPlan, type CopySources, type PlannedBatch } from "./copy-plan.ts";
@@ -12,6 +13,8 @@ export interface CopyRequest extends Omit<CopySources, "source"> {
   readonly source: CopySources["source"] | undefined;
   /** The size that the export must have. */
   readonly diskBytes: number;
+  /** The images of the base. An increment reads none of them, but must not rest on one that is gone or cut. */
+  readonly bases: readonly { readonly path: string; readonly bytes: number | undefined }[];
   readonly image: string;
   readonly list: string;
   /** The parent's image, as the new one names it. */
@@ -33,6 +36,8 @@ export async function copyDisk(
   onProgress: (fraction: number) => void,
 ): Promise<CopyResult> {
   const { source, diskBytes } = request;
+  const lacking = request.bases.find(({ path, bytes }) => statSync(path, { throwIfNoEntry: false })?.size !== bytes);
+  if (lacking !== undefined) throw new DamagedFile(lacking.path);
   using plan = source && (await CopyPlan.open({ ...request, source }));
   if (plan !== undefined && plan.diskBytes !== diskBytes) throw new Error("the disk has been resized meanwhile");
   await using pool = source && new ReaderPool(source, entry);

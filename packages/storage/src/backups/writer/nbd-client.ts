@@ -180,3 +180,8 @@ function word(value: number): Buffer {
 function counted(text: string): Buffer {
   return Buffer.concat([word(Buffer.byteLength(text)), Buffer.from(text)]);
 }
+
+export async function exportBytes(address: NbdAddress): Promise<number> {
+  using client = await NbdClient.open(address);
+  return client.bytes;
+}

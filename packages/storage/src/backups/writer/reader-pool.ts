@@ -1,11 +1,12 @@
 /** Spreads batches over threads, each with its own connection to the export. */
+
 import { once } from "node:events";
 import { availableParallelism } from "node:os";
 import { type MessagePort, Worker } from "node:worker_threads";
 import { type Batch, ClusterReader, type ReadBatch } from "./cluster-reader.ts";
+import { threadsMax } from "./clusters.ts";
 import type { NbdAddress } from "./nbd-client.ts";
 
-export const threadsMax = 8;
 /** A thread costs as much as reading 10 MiB, so a small increment gets none. */
 const clustersBeforeThreads = 1_024;
 
