@@ -3,6 +3,7 @@
 import { stepTraits } from "@berth/records/jobs/job";
 import * as z from "zod";
 import { backUp, verifyBackups } from "./backups/backup.ts";
+import { testBackup } from "./backups/backup-test.ts";
 import { deleteBackups } from "./backups/delete-backups.ts";
 import { restore } from "./backups/restore.ts";
 import { clone } from "./clone/clone.ts";
@@ -34,6 +35,7 @@ const rows = [
   backUp,
   verifyBackups,
   deleteBackups,
+  testBackup,
   restore,
 ] as const;
 

@@ -23,6 +23,7 @@ export type BackupAccess = Pick<
   | "nameOf"
   | "isOwnKey"
   | "lend"
+  | "formerState"
 >;
 
 /** What guest commands need of an agent. The API offers all but `inspect`, so the CLI can use the same queries. */

@@ -71,6 +71,10 @@ const snapshot = z.object({
 export const backupSourceSchema = z.object({ root: path, uuid: z.guid(), name: text.regex(folderName) });
 const source = backupSourceSchema;
 
+/** The state that the restore `job` has taken from a guest, and that `host` keeps. */
+export const formerSourceSchema = z.object({ host: text, uuid: z.guid(), job: z.guid() });
+export const stateSourceSchema = z.union([source, formerSourceSchema]);
+
 /**
  * `replace`: the fleet has the guest. `add`: it was deleted. `copy`: it gets a new identity. `foreign`: it comes from
  * another fleet.
@@ -83,6 +87,8 @@ const restored = z.object({
   left: z.array(z.object({ target: text, source: text, series: text.optional() })),
   /** The targets that are lost and that the backup lacks, so that the guest continues without them. */
   dropped: z.array(text).optional(),
+  /** The targets whose former disks return, if a restore is undone. */
+  returning: z.array(text).optional(),
   /** The guest's record has newer firmware state than the backup. */
   keepsFirmware: z.boolean(),
   /** Absent in a job of release 0.5.0. */
@@ -157,8 +163,27 @@ const task = z.discriminatedUnion("kind", [
     /** The id that a guest without a record gets. */
     guestId: text.optional(),
     ifLost: z.boolean().optional(),
+    /** It replaces the copy of another fleet's guest. */
+    isRefresh: z.boolean().optional(),
   }),
-  z.object({ kind: z.literal("use-restored"), source, mode: restoreMode, ...restored.shape }),
+  z.object({ kind: z.literal("check-former"), source: formerSourceSchema }),
+  z.object({
+    kind: z.literal("use-restored"),
+    source: stateSourceSchema,
+    mode: restoreMode,
+    ...restored.shape,
+    /** That of the backup, if it is another fleet's. */
+    series: text.optional(),
+    isRefresh: z.boolean().optional(),
+  }),
+  z.object({
+    kind: z.literal("delete-copy"),
+    disks: z.array(
+      z.object({ type: text, place: text, protocol: text.exactOptional(), servers: z.array(text).readonly() }),
+    ),
+    modifiedMs: z.record(text, z.number()),
+  }),
+  z.object({ kind: z.literal("test-backup"), of: guest, source, waitSeconds: z.int().optional() }),
 ]);
 
 const taskPlan = z.object({

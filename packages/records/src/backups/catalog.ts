@@ -54,6 +54,8 @@ export interface Manifest {
   readonly isScheduled?: boolean | undefined;
   /** A bitmap has once missed a write of this guest, so each of its backups is a scan. */
   readonly distrustsBitmaps?: boolean | undefined;
+  /** Its guest agent has answered during the backup. */
+  readonly hadGuestAgent?: boolean | undefined;
   /** One sentence for each part of the guest that the backup lacks. */
   readonly leftOut: readonly string[];
 }

@@ -50,6 +50,11 @@ const traits = {
   "back-up": { runsAnywhere: true },
   "verify-backups": { runsAnywhere: true },
   "delete-backups": { runsAnywhere: true },
+  "test-backup": { runsAnywhere: true },
+  /** Checks the state to which an undone restore returns. */
+  "check-former": { isReversible: true, runsAnywhere: true },
+  /** Deletes the copy of another fleet's guest that a newer one has replaced. */
+  "delete-copy": { runsAnywhere: true },
   /** Gives a guest that is off its id, unless it has one. */
   identify: { isReversible: true, isRepeatable: true },
   /** Defines a renamed guest under its new name. */

@@ -23,6 +23,7 @@ const manifestSchema = z.object({
   parent: backupName.optional(),
   level: count.optional(),
   isScheduled: z.boolean().optional(),
+  hadGuestAgent: z.boolean().optional(),
   distrustsBitmaps: z.boolean().optional(),
   record: z.object({ epoch: count, serial: count }).optional(),
   disks: z

@@ -16,15 +16,19 @@ import { threadsMax } from "./writer/clusters.ts";
 
 const pollMs = 10;
 
-/** @param use gets a signal that also aborts if the server ends */
+/**
+ * @param use gets a signal that also aborts if the server ends
+ * @param at the path of the socket, in a directory that only its readers can enter
+ */
 export async function serveImage<Result>(
   image: ImageFile,
   signal: AbortSignal,
   use: (served: ImageFile, signal: AbortSignal) => Promise<Result>,
+  at?: string,
 ): Promise<Result> {
   // Only root, and its tools that keep the right to search directories, get past the outer directory.
   const outer = await mkdtemp(`${tmpdir()}/berth-export-`);
-  const [socket, pidFile, ended] = [`${outer}/open/nbd`, `${outer}/open/pid`, new AbortController()];
+  const [socket, pidFile, ended] = [at ?? `${outer}/open/nbd`, `${outer}/open/pid`, new AbortController()];
   const serving = AbortSignal.any([signal, ended.signal]);
   try {
     await mkdir(`${outer}/open`);
@@ -48,7 +52,7 @@ export async function serveImage<Result>(
     return result;
   } finally {
     ended.abort();
-    await rm(outer, { recursive: true, force: true });
+    await Promise.all([outer, socket].map((path) => rm(path, { recursive: true, force: true })));
   }
 }
 

@@ -53,7 +53,7 @@ class Disk {
         progress,
       );
       const disks = [{ target: "vda", bytes: this.bytes }];
-      return { ...folder, ...written, disks, parent: base[0]?.name } as typeof written & Backup;
+      return { ...folder, ...written, disks, parent: base[0]?.name } as unknown as typeof written & Backup;
     } finally {
       server.kill();
       await new Promise((resolve) => server.on("exit", resolve));

@@ -4,23 +4,29 @@ import type { BackupDirectory } from "@berth/storage/backups";
 import * as z from "zod";
 import type { BackupItem } from "../../status/items/backup-items.ts";
 import type { BackupStore } from "./backup-store.ts";
+import { choiceSchema, chosenBackup } from "./chosen-backup.ts";
 import { recoveryKeySchema } from "./recovery-key.ts";
 
 export const backupQuerySchema = z.strictObject({
   guest: z.string().max(256).optional().describe("Without it, only the last backup of each guest is listed."),
   from: z.string().startsWith("/").max(1_024).optional().describe("Another backup directory than the fleet's."),
   fleet: recoveryKeySchema.pick({ fleet: true, foundingKey: true }).optional().describe("As in its key file."),
+  chosen: choiceSchema.optional().describe("With `guest`: lists only the backup that a restore would use."),
 });
 
 export type BackupQuery = z.infer<typeof backupQuerySchema>;
 
 /** Oldest first. */
 export async function listBackups(
-  store: Pick<BackupStore, "directory" | "catalogs" | "catalogOf" | "choice" | "coverage">,
-  { guest, from, fleet }: BackupQuery,
+  store: Pick<BackupStore, "directory" | "catalogs" | "catalogOf" | "choice" | "coverage" | "isOwnKey">,
+  { guest, from, fleet, chosen }: BackupQuery,
 ): Promise<readonly BackupItem[]> {
   const directory = store.directory(from, fleet);
   const holders = new Map(fleet ? [] : store.coverage().map(({ guest: name, id }) => [id, name]));
+  if (guest !== undefined && chosen !== undefined) {
+    const { backup, catalog } = await chosenBackup(store, { ...chosen, guest, from, key: fleet });
+    return itemsOf([backup], catalog, holders, directory);
+  }
   if (guest !== undefined) {
     const catalog = await store.catalogOf(guest, directory);
     const named = backupsNamed(catalog, fleet ? { guest } : store.choice(guest));

@@ -24,6 +24,7 @@ import {
   writtenShares,
   type XmlElement,
 } from "@berth/domain-xml";
+import { agentChannel } from "@berth/drivers/libvirt/guest-agent";
 import { formatBytes, formatCount, type GuestPromise, guestWord } from "@berth/model";
 import { statedText } from "@berth/planner";
 import { lineageOf, suspectBackups } from "@berth/records/backups/backup-method";
@@ -141,7 +142,7 @@ async function run(subject: Subject, task: TaskOf<"back-up">, control: TaskContr
     await using _kept = own[0] && (await directory.keepWhileReading([own[0]], jobId).catch(() => undefined));
     const watching = new AbortController();
     const copying = { folder, nowMs: createdMs, last: own[0], alwaysScans: hasBackupTag(promise, "scan"), lineageFor };
-    const { texts, lineage, disks, leftOut } = await deps.exports
+    const { texts, lineage, disks, leftOut, hadGuestAgent } = await deps.exports
       .yielding(guest, (yielded) => {
         queueMicrotask(() => void watch(subject, promise, watching.signal));
         const signal = AbortSignal.any([control.signal, yielded]);
@@ -179,6 +180,7 @@ async function run(subject: Subject, task: TaskOf<"back-up">, control: TaskContr
       record: record && { epoch: record.epoch, serial: record.serial },
       disks: disks.map(({ files: _files, readBytes: _read, missed: _missed, ...disk }) => disk),
       files,
+      hadGuestAgent,
       leftOut,
     };
     control.check();
@@ -237,7 +239,8 @@ async function capture(job: Capture) {
     const disk = disks[index] as TaskDisk;
     return { ...fingerprintOf(disk), place: readDisk(disk.element)?.place ?? "", ...copy };
   });
-  return { lineage: copied.lineage, disks: described, texts, leftOut: leftOutOf(job, next, targets) };
+  const hadGuestAgent = agentChannel(present) === "connected" || undefined;
+  return { lineage: copied.lineage, disks: described, texts, hadGuestAgent, leftOut: leftOutOf(job, next, targets) };
 }
 
 function whyNotSaved(promise: GuestPromise, disks: readonly TaskDisk[], isRunning: boolean): string | undefined {

@@ -3,7 +3,7 @@
 import type { GuestId } from "@berth/claims";
 import { disksByTarget, hasEncryptedImage, leftDisks, parseXml, withGuestIdentity, writeXml } from "@berth/domain-xml";
 import { promisedDefinition } from "@berth/host-policy/promised-definition";
-import type { GuestPromise } from "@berth/model";
+import { type GuestPromise, guestWord } from "@berth/model";
 import { tagValues } from "@berth/policy";
 import type { PossibleOwner } from "@berth/records/backups/backup-owners";
 import type { GuestIdentity } from "@berth/records/backups/catalog";
@@ -72,7 +72,9 @@ export function whyUnsupported(promise: GuestPromise, guest: KnownGuest | undefi
 }
 
 export function whyExcluded(promise: GuestPromise, guest: KnownGuest | undefined): string | undefined {
-  return hasBackupTag(promise, "off") ? "it has the tag berth_backup=off" : whyUnsupported(promise, guest);
+  return hasBackupTag(promise, "off")
+    ? `it has the tag berth_backup=off, which \`berth set ${guestWord(promise.name)} --backup-every 24h\` removes`
+    : whyUnsupported(promise, guest);
 }
 
 export function whyNotInPlain(promise: GuestPromise, isEncrypted: boolean): string | undefined {

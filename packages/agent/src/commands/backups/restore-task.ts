@@ -50,7 +50,8 @@ import { findLoss, lostUnsavedDisks } from "./disk-survival.ts";
 import { restoredDefinition } from "./restored-definition.ts";
 import { firmwareUsers, requireFittingFirmware, requireNoOriginal, requireOwnFirmware } from "./restored-firmware.ts";
 import { openBackup, type SavedGuest } from "./saved-guest.ts";
-import { checkBackup } from "./verify-backups.ts";
+import { requireUntouchedCopy } from "./spare-copy.ts";
+import { verifyChain } from "./verify-backups.ts";
 
 type Subject = Pick<DiskGuest, "deps" | "guest" | "jobId">;
 type OpenBackup = ReturnType<typeof withPresentTargets>;
@@ -65,7 +66,7 @@ interface Destination extends BackedUpDisk {
 
 export async function restore(subject: Subject, task: TaskOf<"restore">): Promise<PlannedTask> {
   const { deps, guest } = subject;
-  const { mode, id, ifLost = false } = task;
+  const { mode, id, ifLost = false, isRefresh = false } = task;
   const record = mode === "replace" ? deps.startCheck.recordOf(guest) : undefined;
   const parse = parseXml(record?.xml ?? "");
   const present = parse.ok ? parse.root : undefined;
@@ -76,12 +77,14 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
     if ("waitsFor" in loss) throw refusal(`${guest} is not restored, because ${loss.waitsFor}`);
     return loss.restores;
   };
+  if (isRefresh) await requireUntouchedCopy(subject, backup);
   const restores = ifLost ? await lossNow() : "everything";
   const keepsFirmware = ifLost && hasNewerFirmware(record, backup);
   const destinations = restores === "everything" ? await destinationsOf(subject, task, opened, present) : [];
   // The copy takes long. These checks end it, because a recovery counts a step as done once its disks are complete.
   const checkAgain = async (): Promise<void> => {
     if (mode === "replace") await requireSafeShutdown(deps, guest, definition);
+    if (isRefresh) await requireUntouchedCopy(subject, backup);
     if (ifLost && (await lossNow(created)) !== "everything")
       throw refusal(`the disks of ${guest} have reappeared, so they stay`);
   };
@@ -92,6 +95,7 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
   const { definition, left, sentences } = restoredDefinition({
     lost,
     taken,
+    isRefresh,
     guest,
     mode,
     id,
@@ -106,7 +110,7 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
     if (mode === "foreign") await requireNoOriginal(subject, definition);
     if (present !== undefined && !keepsFirmware) await requireFittingFirmware(guest, saved, present);
   }
-  const oldDisks = ifLost || present === undefined ? [] : await describeOldDisks(subject, present, images);
+  const oldDisks = ifLost || isRefresh || present === undefined ? [] : await describeOldDisks(subject, present, images);
   const created = [...(creation.paths ?? []), ...(creation.places ?? [])];
   const isEncrypted = destinations.some(({ element }) => element !== undefined && hasEncryptedImage(element));
   return {
@@ -115,6 +119,7 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
       ...creation.sentences,
       ...sentences,
       ...oldDisks,
+      ...(oldDisks.length > 0 ? await describeSnapshots(subject) : []),
       ...(isEncrypted ? ["warning: The restored disks are not encrypted."] : []),
       ...(restores === "everything" ? backup.leftOut : [`The disks of ${guest} have survived, and stay as they are.`]),
       ...(keepsFirmware && saved.firmware.length > 0 ? [`${guest} keeps its recorded firmware state.`] : []),
@@ -150,6 +155,13 @@ function guestIdOf({ deps, guest }: Subject, { mode, guestId }: TaskOf<"restore"
   return record ? idOf(record) : guestId;
 }
 
+async function describeSnapshots({ deps, guest }: Subject): Promise<readonly string[]> {
+  const { packed = "" } = deps.startCheck.recordOf(guest)?.extension?.history ?? {};
+  const documents = (await deps.hypervisors.of(guest)).histories?.documents(packed).keys() ?? [];
+  const names = [...documents].flatMap((name) => /^snapshot (.*)/.exec(name)?.[1] ?? []);
+  return names.length === 0 ? [] : [`warning: These snapshots stay with the old disks: ${names.join(", ")}.`];
+}
+
 async function describeOldDisks({ deps }: Subject, present: XmlElement, replaced: ReadonlyMap<string, unknown>) {
   const sentences: string[] = [];
   for (const [target, disk] of disksByTarget(present)) {
@@ -180,34 +192,23 @@ function withPresentTargets(opened: Awaited<ReturnType<typeof openBackup>>, pres
   };
 }
 
-/** @param onlyTables leaves the data to the checksums that the copy checks */
-async function verifyChain({ directory, chain }: OpenBackup, control: TaskControl, onlyTables: boolean): Promise<void> {
-  for (const [index, backup] of chain.entries()) {
-    const onProgress = (fraction: number) => control.onProgress((index + fraction) / chain.length, "verifying");
-    const progress = { ...control, onProgress };
-    // A full verification stores its verdict, which may end an earlier one.
-    const isQuick = onlyTables && backup.check?.problem === undefined && backup.disks.every(({ method }) => method);
-    if (isQuick && (await new BackupImages(directory, backup).findDamage(backup, progress, true)) === undefined)
-      continue;
-    const problem = await checkBackup(directory, backup, progress, true);
-    if (problem !== undefined)
-      throw refusal(`the backup ${backup.name} is damaged: ${problem}; choose another one with --at`);
-  }
-}
-
 async function destinationsOf(
   { guest }: Subject,
-  { id, mode }: TaskOf<"restore">,
+  { id, mode, isRefresh }: TaskOf<"restore">,
   { backup, saved, imageOf }: OpenBackup,
   present: XmlElement | undefined,
 ): Promise<readonly Destination[]> {
-  const elements = new Map([...disksByTarget(saved.definition), ...disksByTarget(present ?? saved.definition)]);
+  const own = disksByTarget(present ?? saved.definition);
+  // Another fleet's storage is not this one's, so a disk that is new there goes beside the copy's first disk.
+  const elementOf = (target: string) =>
+    own.get(target) ??
+    (isRefresh ? [...own.values()].find(isWritableDisk) : disksByTarget(saved.definition).get(target));
   return Promise.all(
     backup.disks.map(async (disk) => ({
       ...disk,
       // An earlier policy names the disk that this one replaces, as after a move to a pool.
       name: volumeName(guest, disk.target, id, mode !== "copy"),
-      element: elements.get(disk.target),
+      element: elementOf(disk.target),
       // The verification reports an image that cannot be read.
       usedBytes: await imageFiles.copyBytes(imageOf(disk.target)).catch(() => 0),
     })),
@@ -269,7 +270,7 @@ type PlannedDisks = PlannedTask & { readonly images: ReadonlyMap<string, XmlElem
 
 async function planFiles(
   subject: Subject,
-  { mode }: TaskOf<"restore">,
+  { mode, isRefresh }: TaskOf<"restore">,
   disks: readonly Destination[],
   fillEach: (control: TaskControl, fillOf: (index: number) => Fill) => Promise<void>,
 ): Promise<PlannedDisks> {
@@ -279,7 +280,7 @@ async function planFiles(
     return { ...disk, path: `${type === "file" ? dirname(place) : deps.config.volumeDir}/${disk.name}.qcow2` };
   });
   const local = files.find(({ shared, path }) => shared && !isSharedPath(path));
-  if (local !== undefined && mode !== "foreign")
+  if (local !== undefined && mode !== "foreign" && !isRefresh)
     throw refusal(
       `no shared storage is mounted at ${dirname(local.path)}, where ${local.target} was; mount it, or use --pool`,
     );

@@ -89,3 +89,22 @@ export async function checkBackup(
   });
   return problem;
 }
+
+/** @param onlyTables leaves the data to the checksums that the copy checks */
+export async function verifyChain(
+  { directory, chain }: { readonly directory: BackupDirectory; readonly chain: readonly Backup[] },
+  control: Pick<TaskControl, "signal" | "onProgress">,
+  onlyTables: boolean,
+): Promise<void> {
+  for (const [index, backup] of chain.entries()) {
+    const onProgress = (fraction: number) => control.onProgress((index + fraction) / chain.length, "verifying");
+    const progress = { ...control, onProgress };
+    // A full verification stores its verdict, which may end an earlier one.
+    const isQuick = onlyTables && backup.check?.problem === undefined && backup.disks.every(({ method }) => method);
+    if (isQuick && (await new BackupImages(directory, backup).findDamage(backup, progress, true)) === undefined)
+      continue;
+    const problem = await checkBackup(directory, backup, progress, true);
+    if (problem !== undefined)
+      throw refusal(`the backup ${backup.name} is damaged: ${problem}; choose another one with --at`);
+  }
+}

@@ -1,5 +1,5 @@
 import { formatBytes } from "@berth/model";
-import { backupPeriodMs } from "@berth/policy";
+import { backupPeriodMs, tagValues } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import { newGuestFields } from "../../converge/new-guest-schema.ts";
@@ -49,7 +49,11 @@ async function plan(
     requireLevel(6, "--backup-every", await fleet.rollout());
     if ((up ?? pool ?? cpus ?? memory_mib ?? disks[0]) !== undefined)
       throw refusal("--backup-every cannot be combined with other changes", "Use two commands.");
-    const tags = { berth_backup_every: backupPeriodMs(period) === backupPeriodMs("24h") ? [] : [period] };
+    const others = tagValues(fleet.backups?.guest(name)?.promise.meta ?? [], "berth_backup");
+    const tags = {
+      berth_backup_every: backupPeriodMs(period) === backupPeriodMs("24h") ? [] : [period],
+      ...(others.includes("off") && { berth_backup: others.filter((value) => value !== "off") }),
+    };
     return {
       sentences: [`${name} is backed up every ${period}.`],
       steps: [{ kind: "policy", edit: { kind: "set-tags", tags } }],
