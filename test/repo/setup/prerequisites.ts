@@ -144,6 +144,13 @@ const table = {
     obstacle: () => (existsSync("/dev/fuse") ? undefined : "there is no /dev/fuse"),
     packages: { bindfs: "/usr/bin/bindfs" },
   },
+  guestfish: {
+    packages: {
+      guestfish: "/usr/bin/guestfish",
+      "libguestfs-xfs": "/usr/share/doc/libguestfs-xfs",
+      "linux-image-amd64": "/usr/share/doc/linux-image-amd64",
+    },
+  },
   loop: {
     obstacle: () => (existsSync("/dev/loop-control") ? undefined : "there are no loop devices"),
     packages: { e2fsprogs: "/usr/sbin/mkfs.ext4" },

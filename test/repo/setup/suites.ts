@@ -30,8 +30,8 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   },
   backups: {
     description: "backups and restores of guests, and the rebuild of a fleet that has lost every machine and disk",
-    files: ["test/fleet/backups/*.system.test.ts"],
-    needs: ["libvirt", "fuse", "virtnbdbackup"],
+    files: ["test/fleet/backups/*.system.test.ts", "packages/storage/test/backups/*.system.test.ts"],
+    needs: ["libvirt", "fuse", "virtnbdbackup", "agent-guest", "guestfish"],
   },
   bench: {
     description: "each part of the benchmark at a tiny size, without judging its times",
