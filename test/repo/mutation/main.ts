@@ -18,7 +18,7 @@ const usage = `usage: npm run mutation -- [options] [FILE|DIRECTORY|GLOB...]
   --seed N     the seed of the draw; default: a random one, which is printed
   --count N    the number of mutants; default: 400, or only the first 100 if they leave at most 5 survivors
   --seeds N    the number of simulator seeds, of which each mutant gets those that reach it; default: 200
-  --rules      judge every mutant of the volumes' safety rules, or of FILE, by each file's own test; none may survive
+  --rules      judge every mutant of the safety rules, or of FILE, by each file's own test; none may survive
   --unit-only  run no scenarios and no seeds
   --jobs N     the number of mutants that are judged at a time; default: one per core`;
 

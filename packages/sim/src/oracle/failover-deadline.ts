@@ -10,6 +10,7 @@ import {
   isLockedByManualCopy,
   isPausedManually,
   responsiveVoters,
+  runsUnderFormerName,
 } from "./liveness.ts";
 import { hasGrantedToAnother, incarnationOf } from "./stored-identity.ts";
 
@@ -85,7 +86,7 @@ export function votersUpSinceMs(fleet: Fleet): number {
 function checkGuest(fleet: Fleet, guest: GuestSpec, index: number, good: readonly Machine[]): string | undefined {
   const desired = fleet.desiredGuests[index];
   if (guest.mode !== "quorum" || desired?.wanted !== "running" || !desired.promised) return undefined;
-  if (desired.mode === "gossip") return undefined;
+  if (desired.mode === "gossip" || runsUnderFormerName(fleet, guest.name)) return undefined;
   const { stops, cordons } = fleet.oracle;
   if (stops.mayBeStopped(guest.name) || awaitsLostHost(fleet, guest.name)) return undefined;
   const eligible = good

@@ -50,6 +50,7 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
   const desired = fleet.desiredGuests[index];
   if (desired === undefined) return undefined;
   if (!desired.promised) return leftPaused(fleet, guest.name);
+  if (runsUnderFormerName(fleet, guest.name)) return undefined;
   // Of two guests with the same UUID and disk, only one runs, and either is acceptable.
   const alias = aliasOf(fleet.spec.guests, index);
   if (alias !== undefined && fleet.oracle.executions.copiesOf(alias.name).length === 1) return undefined;
@@ -93,6 +94,14 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
     return `${guest.name} ${where}${names === "" ? "" : ` (exists on ${names})`}; ${could} could run it`;
   }
   return holders.length === 1 || stuck ? undefined : `${guest.name} executes on ${executing[0]} and exists on ${names}`;
+}
+
+/** A host that was behind in policy has started the guest before its rename, and keeps it until it is stopped. */
+export function runsUnderFormerName({ data, oracle }: Fleet, name: string): boolean {
+  const others = data.isReused(name) ? data.reusedNames.filter((other) => other !== name) : [];
+  return others.some((other) =>
+    oracle.executions.copiesOf(other).some(({ node }) => data.on(node, other) === oracle.data.get(name)?.data),
+  );
 }
 
 export function hasMemoryFor(fleet: Fleet, machine: Machine, { name, memoryMib }: GuestSpec): boolean {

@@ -30,6 +30,8 @@ export class SuccessionOracle {
   readonly #ids = new Map<GuestData, string>();
   /** The name and version of every record so far. */
   readonly #offered = new Set<string>();
+  /** Each guest's newest record, even if no host has it any more. */
+  readonly #newest = new Map<GuestData, StoredRecord>();
   /** The names whose promised guest has not run since it got the name. */
   readonly #unsettled = new Set<string>();
 
@@ -54,6 +56,7 @@ export class SuccessionOracle {
       ...record.firmware.flatMap(({ path }) => (path === nvramOf(data) ? [] : path)),
       ...(idOf(record).startsWith(record.uuid) ? [] : [`the id ${idOf(record)}`]),
     ];
+    if (!isRecordCurrent(this.#newest.get(data), record)) this.#newest.set(data, record);
     this.#offered.add(`${record.guest} ${record.epoch}.${record.serial}`);
     // An owner that has lost its running guest's record, and gets it from no peer, cannot know the id.
     const isLost = machine.agent?.records?.machines.records.get(record.guest)?.uuid !== record.uuid && record.applied;
@@ -91,7 +94,7 @@ export class SuccessionOracle {
     if (!isComplete || oracle.claims.wasReset || data?.isInWindow !== false || !data.hasDataOn(machine)) return false;
     if (this.#guests.reusedNames.some((each) => this.#requiresLostRecord(each))) return false;
     // Hosts do not exchange the records that they have set aside, and a failed write can lose one.
-    const last = data.records.at(-1);
+    const last = this.#newest.get(data.data);
     const hasLast = ({ agent }: Machine) => {
       const store = agent?.records?.machines.records;
       const held = [...(store?.displaced ?? []), ...(store?.withUuid(last?.uuid ?? "") ?? [])];
