@@ -25,7 +25,7 @@ it("changes the profile of running agents and back again without pausing a guest
     sim("down");
     rmSync(directory, { recursive: true, force: true });
   }, 60_000);
-  expect(sim("up", "-n", "3", "--guests", "3", "--detach")).toMatchObject({ status: 0 });
+  expect(sim("up", "-n", "3", "--guests", "3", "--profile", "lan", "--detach")).toMatchObject({ status: 0 });
   const status = () => JSON.parse(sim("status", "-o", "json").stdout) as Status;
   const steady = (profile: string, [min, max]: readonly [number, number]) =>
     vi.waitFor(() => {
@@ -43,11 +43,7 @@ it("changes the profile of running agents and back again without pausing a guest
   const on = (host: string, line: string) =>
     berth(...line.split(" "), "--config", join(before.folder, host, "config.yaml"));
 
-  await vi.waitFor(() => {
-    const refused = on("h1", "fleet profile standard");
-    expect(refused).toMatchObject({ status: 6, stderr: expect.stringContaining("h3 has none") });
-  }, waitOptions);
-  expect(on("h1", "fleet profile standard --ignore-watchdog")).toMatchObject({ status: 0 });
+  await vi.waitFor(() => expect(on("h1", "fleet profile standard")).toMatchObject({ status: 0 }), waitOptions);
   await steady("standard", [4, 10]);
   expect(JSON.parse(on("h3", "fleet profile -o json").stdout)).toMatchObject({ profile: "standard" });
 
