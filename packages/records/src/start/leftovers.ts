@@ -3,7 +3,7 @@ import { type GuestId, versionHost } from "@berth/claims";
 import { operands } from "@berth/model";
 import { guestsNamed } from "../identity/known-guests.ts";
 import { type MeaningPorts, meaningOf, meantRecord } from "../identity/promise-meaning.ts";
-import { idOf } from "../state-record.ts";
+import { idOf, isPredecessor } from "../state-record.ts";
 
 export interface DefinedDomain {
   readonly name: string;
@@ -28,12 +28,13 @@ export function leftoversOf(ports: LeftoverPorts, guest: GuestId): Leftovers {
   const stated = ports.promisedUuid(guest);
   const uuid = stated ?? record?.uuid;
   const isHome = held?.host === versionHost(ports.self);
-  // A typing error in a stated UUID must not undefine a guest. A tag or a disk is evidence that another one is meant.
-  const isTagged = ports.promisedId(guest) !== undefined;
+  // A typing error in a stated UUID must not undefine a guest. A tag, a disk or a known UUID shows that another is meant.
+  const isCertain = () =>
+    ports.promisedId(guest) !== undefined || (record === undefined && meaningOf(ports, guest).is === "known");
   const isOthers = (domain: DefinedDomain) =>
     guestsNamed(ports, guest).some(
       ({ uuid, name, state }) =>
-        uuid === domain.uuid && (isTagged || name !== guest || (stated === undefined && state !== "deleted")),
+        uuid === domain.uuid && (isCertain() || name !== guest || (stated === undefined && state !== "deleted")),
     );
   if (uuid === undefined) return { superseded: ports.inactiveDomains(guest, "").filter(isOthers) };
   // Unless policy states a UUID, the guest is whatever an operator has defined under its name at its home.
@@ -42,7 +43,8 @@ export function leftoversOf(ports: LeftoverPorts, guest: GuestId): Leftovers {
     .filter(
       (domain) =>
         domain.name !== guest ||
-        (domain.uuid !== uuid && (stated !== undefined || !isHome || record?.applied === false)),
+        (domain.uuid !== uuid &&
+          (stated !== undefined || !isHome || record?.applied === false || isPredecessor(record, domain.uuid))),
     );
   const superseded = conflicting.filter((domain) => {
     if (domain.name === guest)
