@@ -8,6 +8,7 @@ import {
   type RecordedReplicas,
   versionHost,
 } from "@berth/claims";
+import { withDigest } from "../firmware-digest.ts";
 import { displacedBy, remainingDisplaced } from "../identity/displaced-guests.ts";
 import { identify, newId } from "../identity/guest-id.ts";
 import { guestsOfUuid } from "../identity/known-guests.ts";
@@ -91,12 +92,27 @@ export class RecordWriter {
   *commitAtHome(held: StoredRecord, described: Content): Task {
     const { guest, epoch, serial, host, replicas } = held;
     const isDeleted = described.extension?.off === "deleted";
-    const identified = this.#identified(described, held);
+    const identified = this.#identified(yield* this.#withLastFirmware(held, described), held);
     const displaced = isDeleted ? yield* remainingDisplaced(this.#ports, held) : displacedBy(identified, held);
-    if (isDeleted && this.#ports.records.get(guest) !== held) return;
+    if (this.#ports.records.get(guest) !== held) return;
     const content = extended(identified, { displaced });
     const record = { ...content, ...(replicas && { replicas }), epoch, serial, host, applied: true };
     if (!isSameValue(record, held)) yield* this.#store({ ...record, serial: serial + 1 });
+  }
+
+  /** The last record of a run may not have reached the disk before a power cut, so the first one after it reads the files. */
+  *#withLastFirmware(held: StoredRecord, described: Content): Task<Content> {
+    const local = held.firmware.filter(({ shared }) => !shared);
+    if (held.extension?.off !== undefined || described.firmware !== held.firmware || local.length === 0)
+      return described;
+    const read = yield* this.#ports.readFirmware(
+      local.map(({ kind, path, isDirectory }) => ({ kind, path, isDirectory })),
+    );
+    const firmware = held.firmware.map((recorded) => {
+      const found = read.find(({ path, shared, files }) => path === recorded.path && !shared && files !== undefined);
+      return found === undefined || recorded.shared ? recorded : withDigest(found, this.#ports.digest);
+    });
+    return { ...described, firmware };
   }
 
   /**

@@ -186,3 +186,7 @@ test.each([
 ])("the guarantees hold for seed %i with the options of a release (regression: %s)", (seed) => {
   expectNoViolation(seed, { mixed: true, offlineChanges: true, names: true, site: true });
 });
+
+test("a rollback keeps the firmware state that a guest wrote before its last record was lost (seed 884154274)", () => {
+  expectNoViolation(884154274, { data: true, names: true, succession: true });
+});

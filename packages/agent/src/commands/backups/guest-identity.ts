@@ -55,7 +55,9 @@ export function possibleOwners(deps: IdentityDependencies, uuid: string): readon
   const recorded = deps.startCheck.guestsOfUuid(uuid);
   const promised = recorded.length > 0 ? [] : [...promisedGuests(deps).values()].map((each) => knownGuest(deps, each));
   return [
-    ...recorded.flatMap(({ state, record }) => (state === "deleted" || record === undefined ? [] : ofRecord(record))),
+    ...recorded.flatMap(({ id, state, record }) =>
+      state === "deleted" || record === undefined ? [] : { ...ofRecord(record), id },
+    ),
     ...promised.flatMap((each) => (each?.uuid === uuid ? each : [])),
   ];
 }
