@@ -54,7 +54,14 @@ const table = {
       "python3-apt": "/usr/lib/python3/dist-packages/apt/__init__.py",
     },
   },
-  borg: { packages: { borgbackup: "/usr/bin/borg", "libnbd-bin": "/usr/bin/nbdcopy", openssl: "/usr/bin/openssl" } },
+  borg: {
+    packages: {
+      borgbackup: "/usr/bin/borg",
+      restic: "/usr/bin/restic",
+      "libnbd-bin": "/usr/bin/nbdcopy",
+      openssl: "/usr/bin/openssl",
+    },
+  },
   ceph: {
     packages: {
       "ceph-common": "/usr/bin/rbd",

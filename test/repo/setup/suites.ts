@@ -36,7 +36,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   bench: {
     description: "each part of the benchmark at a tiny size, without judging its times",
     files: ["test/bench/bench.system.test.ts", "test/bench/soak.integration.test.ts"],
-    needs: ["libvirt", "cfengine", "dpkg", "time", "fuse", "borg"],
+    needs: ["libvirt", "cfengine", "dpkg", "time", "fuse", "borg", "virtnbdbackup", "latest-release"],
   },
   copies: {
     description: "every command that copies a disk, on storage that fails early, late or only at the last flush",

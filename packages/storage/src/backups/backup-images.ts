@@ -133,13 +133,16 @@ async function runWriter<Result>(request: WriterRequest, { signal, onProgress }:
   };
   const node = [process.execPath, fileURLToPath(new URL(writer, import.meta.url))];
   const options = { input: JSON.stringify(request), env: { NODE_OPTIONS: "" }, timeoutMs: copyTimeoutMs };
-  await runTool(["nice", "-n", "19", "ionice", "-t", "-c2", "-n7", ...node], { ...options, signal, onOutput }).catch(
-    (error: unknown) => {
-      if (!(error instanceof ToolError)) throw error;
-      const output = error.exit === 1 ? error.output : "";
-      throw new ToolError(`the backup's ${request.kind} has failed`, error.exit, output || error.summary);
-    },
-  );
+  const background = process.env.BERTH_BACKGROUND?.split(" ") ?? [];
+  await runTool(["nice", "-n", "39", "ionice", "-t", "-c2", "-n7", ...background, ...node], {
+    ...options,
+    signal,
+    onOutput,
+  }).catch((error: unknown) => {
+    if (!(error instanceof ToolError)) throw error;
+    const output = error.exit === 1 ? error.output : "";
+    throw new ToolError(`the backup's ${request.kind} has failed`, error.exit, output || error.summary);
+  });
   const { result, damagedBase } = JSON.parse(last) as { result: Result; damagedBase?: string };
   if (damagedBase !== undefined) throw new DamagedBase(damagedBase);
   return result;
