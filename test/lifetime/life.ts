@@ -3,6 +3,7 @@ import { appendFileSync } from "node:fs";
 import type { JobItem } from "@berth/agent/status/items/job-items";
 import type { Exit } from "../support/fleet/client.ts";
 import { until } from "../support/until.ts";
+import { BackupRules } from "./backup-rules.ts";
 import { imageAt } from "./oracle/disks.ts";
 import type { Model } from "./oracle/model.ts";
 import { Oracle, type Report } from "./oracle/oracle.ts";
@@ -17,7 +18,7 @@ import {
   followRemedies,
   giveUpSnapshots,
 } from "./status-rules.ts";
-import { type Context, isSensible, type Step, situationOf, stepText } from "./steps/step.ts";
+import { type Context, isSensible, mustRefuse, type Step, situationOf, stepText } from "./steps/step.ts";
 
 export type Outcome = "done" | "refused" | "waits";
 
@@ -32,6 +33,7 @@ export class Life {
   readonly #model: Model;
   readonly #report: Report;
   readonly #oracle: Oracle;
+  readonly #backups: BackupRules;
   readonly #goals = new Map<string, () => boolean | Promise<boolean>>();
   /** What each open job does to the model when it ends. */
   readonly #openJobs = new Map<string, (isDone: boolean) => void>();
@@ -44,6 +46,7 @@ export class Life {
     this.#model = model;
     this.#report = report;
     this.#oracle = new Oracle(model, site.equipment, report);
+    this.#backups = new BackupRules(site, model, report);
     const { equipment } = site;
     site.log = (text) => appendFileSync(`${equipment.folder}/commands.log`, `${new Date().toISOString()} ${text}\n`);
     equipment.onWatchdog?.((host) => {
@@ -72,7 +75,7 @@ export class Life {
     site.log(`=== ${stepText(step)}`);
     const [policy, hadJobs] = [await site.policyNumber(step.terminal), this.#openJobs.size > 0];
     const began = new Date();
-    const mustSucceed = model.isCalm && isSensible(step, model);
+    const mustSucceed = model.isCalm && isSensible(step, model) && !mustRefuse(step, model);
     const endMs = performance.now() + refusalMs * site.equipment.slowness;
     const attempt = async () => {
       const result = await this.#attempt(step);
@@ -89,6 +92,7 @@ export class Life {
     await this.#eventually("the fleet settles", () => this.#awaited());
     await this.#oracle.checkGuests(site.processes());
     const { created, deleted } = await this.#oracle.checkFiles(site.processes());
+    await this.#backups.check(step.terminal);
     await checkFindings(site, model, this.#report);
     await checkEvents(site, model, began, this.#report);
     const number = await site.policyNumber(step.terminal);
@@ -106,12 +110,13 @@ export class Life {
     const plan = dryRun?.output ?? "";
     if (dryRun && dryRun.code !== 0) return { outcome: "refused", output: plan, plan, isSent: false };
     const expect: Context["expect"] = (what, holds) => this.#goals.set(what, holds);
-    const context: Context = { ...situationOf(step, model), site, plan, expect };
-    const apply = () => step.kind.effect?.(context);
+    const context: Context = { ...situationOf(step, model), site, plan, expect, report: this.#report };
+    if (dryRun) step.kind.checkPlan?.(context);
     const { exit, job } = step.kind.job
       ? await this.#runJob(step)
       : { exit: await (step.kind.procedure?.(context) ?? send(site, step, model, false)), job: undefined };
     const output = `${exit?.output ?? ""}${job?.error?.message ?? ""}`;
+    const apply = () => step.kind.effect?.({ ...context, plan: plan || output });
     if (exit?.code === "crashed" || exit?.code === 500) this.#report("crash", output);
     if (job !== undefined && isOpen(job)) {
       this.#openJobs.set(job.id, (isDone) => {
@@ -162,7 +167,7 @@ export class Life {
     // The name of a volume contains the id of its job, which a dry run does not have yet.
     const images = (paths: readonly string[] | null) =>
       (paths ?? [])
-        .filter((path) => !path.endsWith(".owner"))
+        .filter((path) => !path.endsWith(".owner") && !path.startsWith("/var/lib/libvirt/"))
         .map(imageAt)
         .map((path) => path.replace(/-[\da-f]{8}\b/, ""))
         .sort()
@@ -243,6 +248,7 @@ export class Life {
     await this.#eventually("the fleet settles", () => this.#awaited());
     await this.#oracle.checkGuests(this.#site.processes());
     await this.#oracle.checkFiles(this.#site.processes());
+    await this.#backups.check("h1");
   }
 
   [Symbol.dispose](): void {

@@ -1,8 +1,10 @@
+import { execFileSync } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { exitOnHelp } from "../repo/script-help.ts";
+import { installReleasedCheckout } from "../support/released-checkout.ts";
 import { storages } from "./oracle/model.ts";
 import { type Result, replay, runSeed } from "./run.ts";
 import { parseSequence, sequenceText, shorten } from "./sequence.ts";
@@ -11,11 +13,12 @@ import { summary } from "./summary.ts";
 const usage = `Usage: npm run lifetime -- [OPTIONS] [FILE...]
 Runs random sequences of commands and failures on real fleets, or replays those in the files. It needs root.
   --steps N       draw this many steps in all (default: 100)
-  --length N      the steps of one fleet, at most 500 (default: 100)
+  --length N      the steps of one fleet, at most 500 (default: 50)
   --seed N        the first seed (default: a random one)
   --storage NAME  where the pools are: share (the default), ceph or drbd
   --shrink        shorten the first sequence that fails
-  --checkout DIR  test the agents and commands of another checkout`;
+  --checkout DIR  test the agents and commands of another checkout
+  --commit HASH   install that commit below the temporary directory, and test it; 3eb495c5 is release 0.5.0`;
 
 exitOnHelp(usage);
 
@@ -28,12 +31,13 @@ function readArguments() {
       seed: text,
       storage: text,
       checkout: text,
+      commit: text,
       shrink: { type: "boolean" },
     } as const;
     const { values, positionals } = parseArgs({ allowPositionals: true, options });
     const numbers = {
       steps: Number(values.steps ?? 100),
-      length: Number(values.length ?? 100),
+      length: Number(values.length ?? 50),
       seed: Number(values.seed ?? randomInt(1, 1e9)),
     };
     for (const [name, number] of Object.entries(numbers))
@@ -41,6 +45,7 @@ function readArguments() {
     if (numbers.length > 500) throw new Error("--length must be at most 500");
     const storage = storages.find((name) => name === (values.storage ?? "share"));
     if (storage === undefined) throw new Error(`--storage must be one of ${storages.join(", ")}`);
+    if (values.checkout && values.commit) throw new Error("--checkout and --commit exclude each other");
     return {
       ...values,
       ...numbers,
@@ -53,7 +58,7 @@ function readArguments() {
   }
 }
 
-const { steps, length, seed, storage, checkout, shrink, sequences } = readArguments();
+const { steps, length, seed, storage, checkout, commit, shrink, sequences } = readArguments();
 
 // The share is mounted in a namespace of this process, so that it disappears however the process ends.
 if (process.env.BERTH_OWN_MOUNTS === undefined) {
@@ -61,7 +66,10 @@ if (process.env.BERTH_OWN_MOUNTS === undefined) {
   process.execve?.("/usr/bin/env", ["env", "BERTH_OWN_MOUNTS=1", ...words, ...process.argv], process.env);
 }
 
-const options = { checkout: checkout && resolve(checkout), print: console.log };
+const fullHash = (name: string) =>
+  execFileSync("git", ["-C", import.meta.dirname, "rev-parse", `${name}^{commit}`], { encoding: "utf8" }).trim();
+const other = commit ? installReleasedCheckout(fullHash(commit)) : checkout && resolve(checkout);
+const options = { checkout: other, print: console.log };
 const results: Result[] = [];
 for (const sequence of sequences) results.push(await replay(sequence, options));
 for (let drawn = 0; sequences.length === 0 && drawn < steps; drawn += length) {

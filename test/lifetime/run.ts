@@ -6,8 +6,9 @@ import { Life, type Outcome } from "./life.ts";
 import { type Condition, type Layout, Model } from "./oracle/model.ts";
 import { type Sequence, sequenceText } from "./sequence.ts";
 import { Site } from "./site/site.ts";
-import { drawStep, nextRecovery } from "./steps/all-steps.ts";
+import { nextRecovery } from "./steps/all-steps.ts";
 import { applies, type Step, stepText } from "./steps/step.ts";
+import { Swarm } from "./steps/swarm.ts";
 
 export interface Failure {
   readonly rule: string;
@@ -26,6 +27,8 @@ export interface Performed {
 export interface Result extends Sequence {
   readonly performed: readonly Performed[];
   readonly failures: readonly Failure[];
+  /** How often a guest has got its disks from a backup. */
+  readonly restores: number;
 }
 
 export interface RunOptions {
@@ -48,12 +51,9 @@ export function runSeed(
     storage,
   };
   return run(layout, options, function* (model) {
-    let guest: string | undefined;
-    for (let count = 0; count < length; count++) {
-      const step = drawStep(random, model, guest);
-      guest = step.values.clone ?? step.values.guest ?? guest;
-      yield step;
-    }
+    const swarm = new Swarm(random, model);
+    options.print(`# Topics: ${swarm.topics.join(", ")}`);
+    for (let count = 0; count < length; count++) yield swarm.draw();
   });
 }
 
@@ -116,5 +116,5 @@ async function run(
       `# logs: ${site.equipment.folder}\n# To replay it: npm run lifetime -- ${checkout ? `--checkout ${checkout} ` : ""}${file}`,
     );
   }
-  return { layout, steps, performed, failures };
+  return { layout, steps, performed, failures, restores: model.restores };
 }

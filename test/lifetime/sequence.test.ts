@@ -3,14 +3,15 @@ import { Random } from "../support/random.ts";
 import { Model } from "./oracle/model.ts";
 import { overlaps } from "./oracle/processes.ts";
 import { parseSequence, sequenceText, shorten } from "./sequence.ts";
-import { drawStep } from "./steps/all-steps.ts";
+import { Swarm } from "./steps/swarm.ts";
 
 const layout = { settings: "production", third: "witness", storage: "ceph" } as const;
 
 function draw(seed: number) {
   const [random, model] = [new Random(seed), new Model(layout)];
   model.add("ant", { disks: new Map() });
-  return { layout, steps: Array.from({ length: 40 }, () => drawStep(random, model, "ant")) };
+  const swarm = new Swarm(random, model);
+  return { layout, steps: Array.from({ length: 40 }, () => swarm.draw()) };
 }
 
 test("a seed determines the steps that are drawn", () => {

@@ -21,6 +21,7 @@ export function summary(results: readonly Result[]): string[] {
     ...gaps.map(({ name, times, missing }) => `  ${name} (${times} times): ${missing.join(", ") || "none"}`),
     `Steps under each condition: ${conditions.map((name) => `${name} ${performed.filter((each) => each.conditions.includes(name)).length}`).join(", ")}.`,
     `${refused} of ${commands.length} commands were refused (${Math.round((100 * refused) / (commands.length || 1))}%).`,
+    `${performed.filter(({ step }) => step.kind.handlesData).length} steps were to copy, switch or delete data, and ${results.reduce((sum, { restores }) => sum + restores, 0)} restores have given a guest its disks.`,
     ...new Set(failures.flatMap(({ known }) => (known ? `Known failure: ${known}` : []))),
     `${performed.length} steps in ${results.length} sequences had ${failures.filter(({ known }) => !known).length} new failures.`,
   ];

@@ -42,7 +42,9 @@ export function listFiles(directory: string): Map<string, Image> {
     const path = `${directory}/${name}`;
     const status = statSync(path, { throwIfNoEntry: false });
     const pool = /^[^/]+(?=\/)/.exec(name)?.[0];
-    if (status?.isFile()) files.set(path, { version: `${status.ino} ${status.size} ${status.mtimeMs}`, pool });
+    // A barrier comes and goes with each change of a guest's firmware state.
+    if (status?.isFile() && !name.includes(".berth-switch"))
+      files.set(path, { version: `${status.ino} ${status.size} ${status.mtimeMs}`, pool });
   }
   return files;
 }

@@ -1,5 +1,6 @@
 /** What an operator may expect of a fleet after its commands and failures so far. */
 import type { Image } from "./disks.ts";
+import type { Firmware } from "./firmware.ts";
 
 export const guestNames = ["ant", "bee", "cow"];
 export const hostNames = ["h1", "h2", "h3"];
@@ -22,6 +23,8 @@ export interface Disk {
   files: readonly string[];
   /** The guest was given an existing image, and has not run with it yet. */
   isBorrowed?: boolean;
+  /** The image that it has left by `virsh blockcopy`, and that policy still names. */
+  copiedFrom?: string | undefined;
 }
 
 /** What policy states of a guest, and so what a rollback restores. */
@@ -35,11 +38,11 @@ export interface Terms {
 
 /** The object is the guest's identity. A later guest of the same name is another object. */
 export interface Guest {
-  readonly name: string;
+  name: string;
   terms: Terms;
   readonly snapshots: Map<string, ReadonlyMap<Disk, ReadonlySet<number>>>;
-  /** The writes that its last backup has. */
-  backup?: ReadonlyMap<Disk, ReadonlySet<number>>;
+  /** The writes in its UEFI variables and its TPM, if it has those. */
+  firmware?: Firmware | undefined;
   /** The host on which it last ran. */
   host?: string;
   isRunning: boolean;
@@ -63,6 +66,29 @@ export interface Guest {
   /** A command or a documented rule allows its present run to end, or to migrate. */
   mayRestart?: boolean;
   mayMove?: boolean;
+}
+
+export interface Backup {
+  readonly name: string;
+  readonly folder: string;
+  readonly guest: Guest;
+  /** The guest's name, host, promise and state at the time of the backup. */
+  readonly guestName: string;
+  readonly host: string;
+  readonly terms: Terms;
+  readonly disks: ReadonlyMap<string, Disk>;
+  readonly firmware: Firmware | undefined;
+  readonly isStopped: boolean;
+  createdMs: number;
+  /** It is older than the retention period. */
+  isAged?: boolean;
+}
+
+export interface Policy {
+  readonly number: number;
+  readonly promises: ReadonlyMap<Guest, Terms>;
+  /** The directory with the operator's copy of its files. */
+  files?: string;
 }
 
 export interface HostFault {
@@ -101,8 +127,15 @@ export class Model {
   /** Guests, hosts and `fleet`. */
   readonly held = new Set<string>();
   /** The file with each host's newest valid backup. */
-  readonly backups = new Map<string, string>();
-  readonly policies: { readonly number: number; readonly promises: ReadonlyMap<Guest, Terms> }[] = [];
+  readonly hostBackups = new Map<string, string>();
+  /** The guests' backups that are on the storage, with the newest last. */
+  backups: Backup[] = [];
+  readonly policies: Policy[] = [];
+  /** A write that was not acknowledged may or may not reach its disk. */
+  readonly unacknowledged = new Set<number>();
+  /** The host that has not mounted the backup storage. */
+  withoutBackups: string | undefined;
+  recoveryKeyFile = "";
   fault: HostFault | undefined;
   share: "slow" | "full" | undefined;
   replicaFault: ReplicaFault | undefined;
@@ -110,10 +143,14 @@ export class Model {
   fullGroups: string | undefined;
   /** What the storage had at the last check. */
   images: ReadonlyMap<string, Image> = new Map();
+  /** Whether the release under test gives guests an id, which 0.5.0 does not. */
+  hasIds = true;
   isShutDown = false;
   hasOneVoter = false;
   hasBackups = false;
   growths = 0;
+  /** How often a guest has got its disks from a backup. */
+  restores = 0;
 
   constructor(layout: Layout) {
     this.layout = layout;
@@ -168,13 +205,32 @@ export class Model {
   }
 
   add(name: string, terms: Pick<Terms, "disks"> & Partial<Terms>): Guest {
-    if (this.guests.has(name)) throw new Error(`the command has succeeded, but the name ${name} is in use`);
     const defaults = { hostClass: "any", isDown: false, cpus: 1, devices: [] };
-    this.guests.set(name, { name, terms: { ...defaults, ...terms }, snapshots: new Map(), isRunning: false });
-    this.guest(name).followsLostRecord = this.recordHolders.get(name)?.size === 0;
+    return this.enter({ name, terms: { ...defaults, ...terms }, snapshots: new Map(), isRunning: false }, name);
+  }
+
+  /** Gives a free name to a new, restored or renamed guest. */
+  enter(guest: Guest, name: string): Guest {
+    if (this.guests.has(name)) throw new Error(`the command has succeeded, but the name ${name} is in use`);
+    this.guests.set(name, Object.assign(guest, { name, followsLostRecord: this.recordHolders.get(name)?.size === 0 }));
     this.deleted.delete(name);
     this.halfDeleted.delete(name);
-    return this.guest(name);
+    return guest;
+  }
+
+  rename(from: string, to: string): Guest {
+    const guest = this.enter(this.guest(from), to);
+    this.guests.delete(from);
+    return guest;
+  }
+
+  isPresent(guest: Guest): boolean {
+    return this.guests.get(guest.name) === guest;
+  }
+
+  /** The last backup of each guest stays for good, whether that guest is present or not. */
+  mayExpire(backup: Backup): boolean {
+    return backup.isAged === true && backup !== this.backups.findLast(({ guest }) => guest === backup.guest);
   }
 
   change(name: string, terms: Partial<Terms>): void {
@@ -239,6 +295,7 @@ export class Model {
 
   /** Whether a documented limit of the guest's situation is the reason that a refusal gives. */
   explainsRefusal(name: string, text: string): boolean {
+    if (this.withoutBackups !== undefined && /mount the backup storage/.test(text)) return true;
     const guest = this.guests.get(name);
     if (guest === undefined) return false;
     const { host, isRunning, isBuilt, hasLostHome, isUnproven, snapshotHost } = guest;
@@ -268,6 +325,7 @@ export class Model {
       "never run": guests.some(({ host }) => host === undefined),
       slow: this.share === "slow",
       full: this.share === "full",
+      unmounted: this.withoutBackups !== undefined,
       resync: this.replicaFault?.kind === "resync",
       "dead disk": this.replicaFault?.kind === "dead disk",
       unrepaired: this.replicaFault?.kind === "unrepaired",
@@ -279,7 +337,7 @@ export class Model {
 }
 
 const ofFleets = ["dead", "cut off", "drained", "without agent", "stopped", "held", "pinned", "never run"] as const;
-const ofShares = ["slow", "full"] as const;
+const ofShares = ["slow", "full", "unmounted"] as const;
 const ofReplicas = ["resync", "dead disk", "unrepaired", "broken link", "full group"] as const;
 const conditions = [...ofFleets, ...ofShares, ...ofReplicas];
 

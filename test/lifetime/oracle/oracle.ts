@@ -1,12 +1,15 @@
 /** Compares the processes and the files with the model. After a fault, the model takes on what was found. */
 /// <reference lib="esnext.collection" />
 import { type Image, type Images, templateWrite, volumeName } from "./disks.ts";
+import { type Firmware, firmwareNames, readFirmware } from "./firmware.ts";
 import { filesOf, type Guest, guestNames, hostNames, type Model, type Terms } from "./model.ts";
-import { type Process, runOf, write } from "./processes.ts";
+import { type Process, runOf, write, writeFirmware } from "./processes.ts";
 
 export type Report = (rule: string, text: string) => void;
 
 const targetsOf = ({ disks }: Process | Terms) => [...disks.keys()].sort().join(" ");
+
+const isTemplate = (file: string) => file.endsWith("/template.qcow2");
 
 export class Oracle {
   readonly #model: Model;
@@ -15,8 +18,6 @@ export class Oracle {
   #files = new Map<string, Image>();
   /** The files that guests had at the last check. */
   #inUse: readonly string[] = [];
-  /** A write that was not acknowledged may or may not reach its disk. */
-  readonly #unacknowledged = new Set<number>();
   /** The lower numbers mark the foreign images. */
   #nextWrite = 16;
 
@@ -73,7 +74,10 @@ export class Oracle {
       if (this.#model.busy.has(guest.name)) continue;
       const process = processes.find((each) => each.guest === guest.name && each.executes);
       if (process === undefined) guest.isRunning &&= processes.some((each) => each.guest === guest.name);
-      else if (await this.#checkRun(guest, process)) await this.#checkData(guest, process);
+      else if (await this.#checkRun(guest, process)) {
+        await this.#checkData(guest, process);
+        await this.#checkFirmware(guest, process);
+      }
       if (!guest.isRunning && !this.#model.isOutOfReach(guest)) guest.isPinned = false;
     }
   }
@@ -103,7 +107,7 @@ export class Oracle {
   }
 
   async #checkData(guest: Guest, process: Process): Promise<void> {
-    const { hasShare, fault } = this.#model;
+    const { hasShare, fault, unacknowledged } = this.#model;
     // DRBD suspends reads and writes on a host that is cut off, even before the lease expires and the guest pauses.
     if (!hasShare && fault?.kind === "cut off" && fault.host === process.host) return;
     const targets = [...process.disks.keys()].filter((target) => guest.terms.disks.has(target));
@@ -113,18 +117,45 @@ export class Oracle {
     for (const [target, disk] of guest.terms.disks) {
       const [number, files] = [numbers.get(target), process.disks.get(target)?.files];
       if (number === undefined || files?.[0] === undefined) continue;
-      const found = (await this.#images.writesIn(files[0], process.host)).difference(this.#unacknowledged);
+      const found = (await this.#writesIn(files, process.host)).difference(unacknowledged);
       const [lost, extra] = [disk.writes.difference(found), found.difference(new Set([...disk.writes, number]))];
       const subject = `${target} of ${guest.name} (${files[0]})`;
       if (lost.size > 0) this.#report("lost data", `${subject} lacks the writes ${[...lost]}`);
       if (extra.size > 0) this.#report("foreign data", `${subject} should not have the writes ${[...extra]}`);
-      if (!found.has(number)) this.#unacknowledged.add(number);
+      if (!found.has(number)) unacknowledged.add(number);
       if (!found.has(number) && this.#model.share !== "full" && !guest.mayRestart && !guest.mayMove)
         this.#report("failed write", `${subject} cannot be written`);
       disk.writes = found;
-      disk.files = files.filter((file) => !file.endsWith("/template.qcow2"));
+      disk.files = files.filter((file) => !isTemplate(file));
       disk.isBorrowed = false;
     }
+  }
+
+  /** Only the definition of a layered disk names the template, so `qemu-img` does not find it below the top image. */
+  async #writesIn([top = "", ...below]: readonly string[], host: string): Promise<Set<number>> {
+    const [writes, template] = [await this.#images.writesIn(top, host), below.find(isTemplate)];
+    return template && !writes.has(templateWrite) ? writes.union(await this.#images.writesIn(template, host)) : writes;
+  }
+
+  async #checkFirmware(guest: Guest, process: Process): Promise<void> {
+    const model = this.#model;
+    if (guest.firmware === undefined) return;
+    if (process.firmware === undefined) return this.#report("hardware", `${guest.name} runs without UEFI variables`);
+    // A change that its host cannot record would rightly keep the guest from starting elsewhere.
+    const number = model.isOutOfReach(guest) || guest.isUnpromised ? undefined : this.#nextWrite++;
+    const written = new Set(number === undefined ? [] : [number]);
+    if (number !== undefined && !(await writeFirmware(process, number))) model.unacknowledged.add(number);
+    const stored = readFirmware(process.firmware);
+    const check = (kind: keyof Firmware) => {
+      const expected = written.union(guest.firmware?.[kind] ?? written).difference(model.unacknowledged);
+      const found = stored[kind].difference(model.unacknowledged);
+      const [lost, extra] = [expected.difference(found), found.difference(expected)];
+      const subject = `${firmwareNames[kind]} of ${guest.name}`;
+      if (lost.size > 0) this.#report("lost data", `the writes ${[...lost]} are missing from ${subject}`);
+      if (extra.size > 0) this.#report("foreign data", `the writes ${[...extra]} should not be in ${subject}`);
+      return found;
+    };
+    guest.firmware = { variables: check("variables"), tpm: check("tpm") };
   }
 
   /** Checks that no other file than a guest's was changed, and none deleted without cause. */
@@ -132,7 +163,8 @@ export class Oracle {
     const model = this.#model;
     model.images = await this.#images.list();
     const [before, now] = [this.#files, new Map(model.images)];
-    const isBusy = (path: string) => [...model.busy].some((name) => path.includes(name));
+    const isBusy = (path: string) =>
+      [...model.busy].some((name) => path.includes(name) || filesOf(model.guests.get(name)).includes(path));
     // The files of an open job are judged when it ends.
     for (const path of now.keys()) if (isBusy(path) && !before.has(path)) now.delete(path);
     for (const [path, image] of before) if (isBusy(path)) now.set(path, image);

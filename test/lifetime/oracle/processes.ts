@@ -3,6 +3,7 @@ import { execFile } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { imageAt, sectorBytes } from "./disks.ts";
+import type { FirmwareFiles } from "./firmware.ts";
 
 export interface Machine {
   readonly host: string;
@@ -17,10 +18,13 @@ export interface Process extends Machine {
   readonly cpus: number;
   /** The writable disks by target. Each has its top image first. */
   readonly disks: ReadonlyMap<string, { readonly alias: string; readonly files: readonly string[] }>;
+  readonly firmware?: FirmwareFiles | undefined;
 }
 
 /** An unused DMA page register. It survives a migration. The boot sector writes 2 to it, and the oracle 1. */
 export const markPort = 0x81;
+/** Further such registers. They ask the boot sector to write a number to the firmware state, and it clears `request`. */
+export const firmwarePorts = { low: 0x82, high: 0x83, request: 0x87 };
 
 export function processesOn(machine: Machine): Process[] {
   const directory = `${machine.root}/run/libvirt/qemu`;
@@ -33,7 +37,8 @@ export function processesOn(machine: Machine): Process[] {
       const domain = xml.slice(xml.indexOf("<domain "));
       const [, current, maximum] = /<vcpu [^>]*?(?:current='(\d+)')?>(\d+)</.exec(domain) ?? [];
       const [guest, executes] = [file.slice(0, -".xml".length), state === "running" && !isFrozen];
-      return [{ ...machine, guest, executes, cpus: Number(current ?? maximum), disks: disksIn(domain) }];
+      const [cpus, firmware] = [Number(current ?? maximum), firmwareIn(domain, machine)];
+      return [{ ...machine, guest, executes, cpus, disks: disksIn(domain), firmware }];
     }),
   );
 }
@@ -50,6 +55,12 @@ function disksIn(xml: string): Process["disks"] {
       ];
     }),
   );
+}
+
+function firmwareIn(xml: string, { root }: Machine): FirmwareFiles | undefined {
+  const [variables, uuid] = [/<nvram[^>]*>([^<]+)/, /<uuid>([^<]+)/].map((pattern) => pattern.exec(xml)?.[1]);
+  const tpm = `${root}/var/lib/libvirt/swtpm/${uuid}/tpm2/tpm2-00.permall`;
+  return variables === undefined ? undefined : { variables: `${root}${variables}`, tpm };
 }
 
 function unlessGone<Item>(read: () => Item[]): Item[] {
@@ -100,4 +111,15 @@ export async function write(process: Process, numbers: ReadonlyMap<string, numbe
     ),
   );
   await monitor(process, [`o /b ${markPort} 1`, ...lines]);
+}
+
+/** Makes the guest write one number to its UEFI variables and its TPM. Returns whether it has confirmed that. */
+export async function writeFirmware(process: Process, number: number): Promise<boolean> {
+  const { low, high, request } = firmwarePorts;
+  await monitor(process, [`o /b ${low} ${number & 0xff}`, `o /b ${high} ${number >> 8}`, `o /b ${request} 1`]);
+  for (const endMs = performance.now() + 10_000; performance.now() < endMs; ) {
+    const state = await monitor(process, [`i /b ${request}`]);
+    if (!state.endsWith("01")) return state.endsWith("00");
+  }
+  return false;
 }

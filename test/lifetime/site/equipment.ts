@@ -3,6 +3,7 @@ import type { Agent } from "node:http";
 import type { Exit } from "../../support/fleet/client.ts";
 import type { Images } from "../oracle/disks.ts";
 import type { Model } from "../oracle/model.ts";
+import type { Question } from "./question.ts";
 
 export interface Host {
   readonly name: string;
@@ -14,6 +15,8 @@ export interface Host {
   /** Runs a shell script, and returns its output. */
   run(script: string): Promise<string>;
   berth(line: string): Promise<Exit>;
+  /** Runs a command on a terminal up to its question. Only private hosts can do that. */
+  ask?(line: string): Promise<Question>;
   /** Boots the host without Berth. */
   powerOn(): Promise<void>;
   powerCut(): Promise<void>;

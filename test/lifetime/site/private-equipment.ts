@@ -7,6 +7,7 @@ import { type Image, listFiles, sizeOf, writesIn } from "../oracle/disks.ts";
 import { hostNames, type Model } from "../oracle/model.ts";
 import { CephPools } from "./ceph-pools.ts";
 import { addBridges, type Equipment, type EquipmentOptions, editorName, type Host } from "./equipment.ts";
+import { ask, type Question } from "./question.ts";
 import { Share } from "./share.ts";
 
 export class PrivateEquipment implements Equipment {
@@ -127,6 +128,10 @@ class PrivateHost implements Host {
     if (!this.#client?.isUsable)
       this.#client = new Client(this.#host, this.#options.checkout, { USER: "ops", VISUAL: this.#editor });
     return this.#client.run(line);
+  }
+
+  ask(line: string): Promise<Question> {
+    return ask(this.#host.libvirtd, line, this.#options.checkout);
   }
 
   async powerOn(): Promise<void> {

@@ -3,12 +3,14 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, statfsSync, writeFileSync } from "node:fs";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { templateWrite } from "../oracle/disks.ts";
+import { variablesBytes } from "../oracle/firmware.ts";
 import { type Disk, guestNames, type Model, poolNames } from "../oracle/model.ts";
 import { guestImage } from "./guest-image.ts";
 
 /** The volumes of other fleets have the names of this fleet's guests. Only that in `fast` has a mark. */
 export const foreignVolume = "berth-ant-vda-0f0f0f0f";
 export const foreignMark = JSON.stringify({ version: 1, fleet: "another" });
+export const [templateImage, variablesTemplate] = [`${nasPath}/template.qcow2`, `${nasPath}/variables.fd`];
 const capacity = "4G";
 
 export class Share {
@@ -23,6 +25,7 @@ export class Share {
     createImage("template.qcow2", templateWrite);
     writeFileSync(`${nasPath}/key.pub`, `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${"B".repeat(43)}`);
     writeFileSync(`${nasPath}/tools.iso`, Buffer.alloc(65_536));
+    writeFileSync(variablesTemplate, Buffer.alloc(variablesBytes));
     // An operator may lend these images to a guest. Berth would choose their names for the guests' second disks.
     if (model.hasShare)
       model.spareDisks.push(...guestNames.map((name, index) => createImage(`${name}-vdb.qcow2`, 4 + index)));

@@ -1,4 +1,5 @@
 /** The fleet of one sequence, as its operator reaches it. */
+import { existsSync } from "node:fs";
 import { type IncomingMessage, request } from "node:http";
 import { text } from "node:stream/consumers";
 import type { StatusItem } from "@berth/agent/status/items/status-items";
@@ -7,12 +8,15 @@ import { agentOf } from "../../support/fleet/moving-fleet.ts";
 import { until } from "../../support/until.ts";
 import { hostNames, type Model, poolNames } from "../oracle/model.ts";
 import { type Process, processesOn } from "../oracle/processes.ts";
+import { BackupStorage } from "./backup-storage.ts";
 import { DrbdEquipment } from "./drbd-equipment.ts";
 import { type Equipment, editorName, type Host } from "./equipment.ts";
 import { PrivateEquipment } from "./private-equipment.ts";
+import type { Question } from "./question.ts";
 
 export class Site {
   readonly equipment: Equipment;
+  readonly backups: BackupStorage;
   readonly #model: Model;
   #files = 0;
   /** The newest copy of the fleet key. */
@@ -22,12 +26,15 @@ export class Site {
 
   private constructor(equipment: Equipment, model: Model) {
     this.equipment = equipment;
+    this.backups = new BackupStorage(equipment.folder);
     this.#model = model;
+    model.recoveryKeyFile = this.backups.keyFile;
   }
 
   /** Starts the machines. {@link setUp} then starts Berth. */
   static async start(model: Model, checkout: string | undefined): Promise<Site> {
     const kind = model.layout.storage === "drbd" ? DrbdEquipment : PrivateEquipment;
+    model.hasIds = existsSync(`${checkout ?? `${import.meta.dirname}/../../..`}/packages/cli/src/commands/rename.ts`);
     return new Site(await kind.start({ model, checkout }), model);
   }
 
@@ -74,6 +81,7 @@ export class Site {
     const host = this.host(name);
     await host.powerOn();
     this.equipment.setShare(this.#model.share);
+    if (this.#model.withoutBackups === name) await this.backups.unmount(host);
     for (const line of commands) await this.must(name, line);
     await host.start("dead-man");
     await host.start("agent");
@@ -84,6 +92,19 @@ export class Site {
     this.log(`${host}# berth ${line}\n${exit.output}[exit code ${exit.code}]`);
     if (/unknown (option|command)/.test(exit.output)) throw new Error(exit.output);
     return exit;
+  }
+
+  async ask(host: string, line: string): Promise<Question> {
+    const question = await this.host(host).ask?.(line);
+    if (question === undefined) throw new TypeError(`${host} has no terminal`);
+    const logged = (exit: Exit, state: string) => {
+      this.log(`${host}# berth ${line}\n${exit.output}[${state}]`);
+      return exit;
+    };
+    return {
+      shown: logged(question.shown, "asks"),
+      confirm: () => question.confirm().then((exit) => logged(exit, `exit code ${exit.code}`)),
+    };
   }
 
   /** Repeats a command of a documented procedure until it succeeds, and returns its output. */

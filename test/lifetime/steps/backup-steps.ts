@@ -1,42 +1,47 @@
-/** The commands of `docs/backups.md`. The daily backups are hours away, so that only steps make any. */
-import { mkdirSync } from "node:fs";
-import { hasPlaceForDisks, isHeld, isPromised, type Situation, type StepKind } from "./step.ts";
-
-const guestOf = ({ model, guest }: Situation) => model.guest(guest);
+/** The making and keeping of backups. The daily ones are hours away, so that only steps make any. */
+import { newBackups } from "../oracle/backups.ts";
+import { type Context, isHeld, isPromised, type Situation, type StepKind } from "./step.ts";
 
 /** A backup would wait for a guest that is about to start, or that no host has. */
 function isSettled(at: Situation): boolean {
   if (!at.model.hasBackups || !isPromised(at)) return false;
-  const guest = guestOf(at);
+  const guest = at.model.guest(at.guest);
   const isOff = !at.model.shouldRun(guest) && !guest.hasLostHome && !guest.isUnproven;
   return guest.host !== undefined && !at.model.isOutOfReach(guest) && (guest.isRunning ? !guest.mayRestart : isOff);
 }
 
-/** The model follows a restore only if the guest has the very disks of its backup. */
-function hasBackup(at: Situation): boolean {
-  const { backup, terms } = guestOf(at);
-  return backup?.size === terms.disks.size && [...terms.disks.values()].every((disk) => backup.has(disk));
+function noteBackup({ model, site, report, guest: name }: Context): void {
+  const guest = model.guest(name);
+  const stored = newBackups(model, site.backups.directory).filter(({ guestName }) => guestName === name);
+  if (stored.length === 0) report("lost backup", `a backup of ${name} has succeeded, but is not on the storage`);
+  const { terms, firmware, isStopped = false } = guest;
+  for (const each of stored) {
+    const disks = new Map([...terms.disks].map(([target, disk]) => [target, { ...disk }]));
+    model.backups.push({ ...each, guest, terms, disks, firmware, isStopped });
+  }
+}
+
+function setUpLine({ site }: Context): string {
+  const { directory, keyFile } = site.backups;
+  return `backup setup ${directory} --at ${(new Date().getHours() + 12) % 24}:00 --keep-days 1 --key-file ${keyFile}`;
 }
 
 export const backupSteps: readonly StepKind[] = [
   {
     line: "set-up-backups",
     uses: ["backup setup"],
-    weight: 6,
-    applies: ({ model }) => !model.hasBackups && !model.fault,
-    async procedure({ site, model, terminal }) {
-      const [directory, at] = [`${site.equipment.folder}/backups`, `${(new Date().getHours() + 12) % 24}:00`];
-      mkdirSync(directory, { recursive: true });
-      await site.must(
-        terminal,
-        `backup setup ${directory} --at ${at} --key-file ${site.equipment.folder}/recovery.key`,
-      );
-      model.hasBackups = true;
+    topic: "basic",
+    weight: 30,
+    applies: ({ model }) => !model.hasBackups && !model.fault && model.withoutBackups === undefined,
+    async procedure(at) {
+      await at.site.must(at.terminal, setUpLine(at));
+      at.model.hasBackups = true;
     },
   },
   {
     line: "backup disable",
-    weight: 0.2,
+    topic: "backup disable",
+    weight: 0.5,
     applies: ({ model }) => model.hasBackups && model.isCalm,
     effect({ model }) {
       model.hasBackups = false;
@@ -44,14 +49,14 @@ export const backupSteps: readonly StepKind[] = [
   },
   {
     line: "backup create {guest}",
-    weight: 6,
+    topic: "basic",
+    handlesData: true,
+    weight: 12,
     hasDryRun: true,
     // A change of a held guest's disks waits, so the model does not know which it has.
     applies: (at) => isSettled(at) && !isHeld(at) && !at.model.isHostHeld,
     job: ({ guest }) => ({ kind: "back-up", guest }),
-    effect(at) {
-      guestOf(at).backup = new Map([...guestOf(at).terms.disks.values()].map((disk) => [disk, disk.writes]));
-    },
+    effect: noteBackup,
   },
   {
     line: "backup verify",
@@ -60,20 +65,48 @@ export const backupSteps: readonly StepKind[] = [
     job: () => ({ kind: "verify-backups" }),
   },
   {
-    line: "restore {guest} --yes",
-    weight: 6,
-    hasDryRun: true,
-    applies: (at) => at.model.hasBackups && isPromised(at) && hasBackup(at) && hasPlaceForDisks(at),
-    isSensible: (at) => !isHeld(at),
-    job: ({ guest }) => ({ kind: "restore", guest }),
-    effect(at) {
-      const guest = guestOf(at);
-      for (const disk of guest.terms.disks.values()) {
-        at.model.spareDisks.push({ ...disk });
-        Object.assign(disk, { writes: guest.backup?.get(disk), files: [], isBorrowed: false });
-      }
-      guest.snapshots.clear();
-      Object.assign(guest, { mayRestart: true, hasLostHome: false, isUnproven: false });
+    line: "pass-days",
+    uses: ["backup verify"],
+    handlesData: true,
+    weight: 3,
+    applies: ({ model }) => model.hasBackups && model.isCalm && model.backups.some(({ isAged }) => !isAged),
+    async procedure({ site, model, terminal }) {
+      for (const backup of model.backups) site.backups.age(Object.assign(backup, { isAged: true }), 40);
+      // The hosts read the directory again after a verification.
+      return site.berth(terminal, "backup verify");
+    },
+  },
+  {
+    line: "unmount-backups {host}",
+    weight: 4,
+    applies: ({ model, host }) =>
+      model.hasShare && model.hasBackups && !model.withoutBackups && model.availableHypervisors.includes(host),
+    async procedure({ site, model, host }) {
+      await site.backups.unmount(site.host(host));
+      model.withoutBackups = host;
+    },
+  },
+  {
+    line: "repeat-set-up",
+    uses: ["backup setup"],
+    topic: "unmount-backups",
+    weight: 10,
+    applies: ({ model }) => model.withoutBackups !== undefined && !model.fault,
+    mayRefuse: /./,
+    async procedure(at) {
+      const exit = await at.site.berth(at.terminal, setUpLine(at));
+      if (exit.code === 0) at.report("missing refusal", `the set-up has accepted that a host lacks the storage`);
+      return exit;
+    },
+  },
+  {
+    line: "mount-backups {host}",
+    weight: 8,
+    isRecovery: true,
+    applies: ({ model, host }) => model.withoutBackups === host && model.fault?.host !== host,
+    async procedure({ site, model, host }) {
+      await site.backups.mount(site.host(host));
+      model.withoutBackups = undefined;
     },
   },
 ];

@@ -3,7 +3,16 @@ import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { volumeName } from "../oracle/disks.ts";
 import { type Disk, filesOf, type Terms } from "../oracle/model.ts";
 import { foreignVolume } from "../site/share.ts";
-import { type Context, hasPlaceForDisks, isHeld, isPromised, runs, type Situation, type StepKind } from "./step.ts";
+import {
+  type Context,
+  hasPlaceForDisks,
+  isFile,
+  isHeld,
+  isPromised,
+  runs,
+  type Situation,
+  type StepKind,
+} from "./step.ts";
 
 const termsOf = ({ model, guest }: Situation) => model.guest(guest).terms;
 const snapshotsOf = ({ model, guest }: Situation) => model.guest(guest).snapshots;
@@ -13,7 +22,6 @@ const hasFreeTarget = (at: Situation) => isPromised(at) && !termsOf(at).disks.ha
 
 const spares = ({ model }: Situation) =>
   model.spareDisks.filter(({ files }) => files.length > 0 && files.every((file) => model.images.has(file)));
-const isFile = (image: string) => image.startsWith(nasPath);
 /** `attach` takes no volume of Ceph or DRBD. Only a rollback gives one back. */
 const newestSpare = (at: Situation) => spares(at).findLast(({ files }) => files.every(isFile))?.files[0] ?? "";
 const inPool = ({ model, pool }: Situation, files: readonly string[]) =>
@@ -36,6 +44,7 @@ function attachNew(options: string): StepKind {
   return {
     ...ofGuest,
     line: `attach {guest} --disk 4M${options}`,
+    topic: "disks",
     weight: 2,
     applies: (at) => hasFreeTarget(at) && (at.pool !== undefined || hasPlaceForDisks(at)),
     job: ({ guest, pool }) => ({ kind: "attach", guest, device: { kind: "disk", size_mib: 4, pool } }),
@@ -57,6 +66,7 @@ function device(kind: Terms["devices"][number], name: string): StepKind[] {
     {
       ...ofGuest,
       line: `detach {guest} --${kind} ${name} --yes`,
+      topic: "attach",
       weight: 1.5,
       applies: (at) => isPromised(at) && has(at),
       job: ({ guest }) => ({ kind: "detach", guest, device: { kind, name } }),
@@ -70,6 +80,8 @@ function deleteVolume(which: string, weight: number, find: (at: Situation) => st
   const nameOf = (at: Situation) => volumeName(find(at) ?? "");
   return {
     line: `pool delete-volume {pool} --yes (${which} volume)`,
+    topic: "set --pool",
+    handlesData: true,
     weight,
     hasDryRun: true,
     applies: (at) => at.model.busy.size === 0 && at.model.pools.has(at.pool) && find(at) !== undefined,
@@ -88,6 +100,23 @@ function allowReplacement({ model, guest }: Context): void {
   for (const { files } of model.guest(guest).terms.disks.values())
     for (const file of files.slice(0, -1)) model.deletable.add(file);
 }
+
+export const revertSnapshot: StepKind = {
+  ...ofGuest,
+  line: "snapshot revert {guest} {snapshot} --yes",
+  handlesData: true,
+  weight: 6,
+  isSensible: (at) => mayChange(at) && snapshotsOf(at).has(at.snapshot),
+  mayRefuse: /delete the later snapshots/,
+  job: ({ guest, snapshot }) => ({ kind: "revert-snapshot", guest, name: snapshot }),
+  effect(at) {
+    const saved = snapshotsOf(at).get(at.snapshot);
+    if (saved === undefined) throw new Error(`${at.guest} was reverted to a snapshot that it has never had`);
+    for (const disk of termsOf(at).disks.values()) disk.writes = saved.get(disk) ?? disk.writes;
+    at.model.guest(at.guest).mayRestart = true;
+    allowReplacement(at);
+  },
+};
 
 export const diskSteps: readonly StepKind[] = [
   {
@@ -114,6 +143,8 @@ export const diskSteps: readonly StepKind[] = [
   {
     ...ofGuest,
     line: "set {guest} --pool {pool}",
+    topic: "set --pool",
+    handlesData: true,
     weight: 3,
     isSensible: (at) =>
       mayChange(at) &&
@@ -125,7 +156,7 @@ export const diskSteps: readonly StepKind[] = [
       const moved = [...termsOf(at).disks].filter(([target]) => at.plan.includes(`disk ${target} moves`));
       for (const [target, disk] of moved) {
         at.model.spareDisks.push({ ...disk });
-        disk.files = [];
+        Object.assign(disk, { files: [], copiedFrom: undefined });
         const isInPool = async () => {
           const [top = ""] = at.site.runningCopy(at.guest)?.disks.get(target)?.files ?? [];
           return (await at.site.equipment.list()).get(top)?.pool === at.pool;
@@ -139,6 +170,8 @@ export const diskSteps: readonly StepKind[] = [
   {
     ...ofGuest,
     line: "attach {guest} --disk (spare image)",
+    topic: "disks",
+    handlesData: true,
     weight: 4,
     applies: (at) => hasFreeTarget(at) && at.model.busy.size === 0 && newestSpare(at) !== "",
     // After the rollback of a move or a restore, policy names the former image again, although the guest has left it.
@@ -156,6 +189,8 @@ export const diskSteps: readonly StepKind[] = [
   {
     ...ofGuest,
     line: "detach {guest} --disk {target} --yes",
+    topic: "disks",
+    handlesData: true,
     weight: 5,
     isSensible: (at) => mayChange(at) && termsOf(at).disks.has(at.target),
     job: ({ guest, target }) => ({ kind: "detach", guest, device: { kind: "disk", name: target } }),
@@ -172,6 +207,7 @@ export const diskSteps: readonly StepKind[] = [
   {
     ...ofGuest,
     line: "snapshot create {guest} {snapshot}",
+    handlesData: true,
     weight: 5,
     isSensible: (at) => canSnapshot(at) && !snapshotsOf(at).has(at.snapshot),
     job: ({ guest, snapshot }) => ({ kind: "create-snapshot", guest, name: snapshot }),
@@ -183,24 +219,11 @@ export const diskSteps: readonly StepKind[] = [
       snapshotsOf(at).set(at.snapshot, new Map(included.map(([, disk]) => [disk, disk.writes])));
     },
   },
-  {
-    ...ofGuest,
-    line: "snapshot revert {guest} {snapshot} --yes",
-    weight: 6,
-    isSensible: (at) => mayChange(at) && snapshotsOf(at).has(at.snapshot),
-    mayRefuse: /delete the later snapshots/,
-    job: ({ guest, snapshot }) => ({ kind: "revert-snapshot", guest, name: snapshot }),
-    effect(at) {
-      const saved = snapshotsOf(at).get(at.snapshot);
-      if (saved === undefined) throw new Error(`${at.guest} was reverted to a snapshot that it has never had`);
-      for (const disk of termsOf(at).disks.values()) disk.writes = saved.get(disk) ?? disk.writes;
-      at.model.guest(at.guest).mayRestart = true;
-      allowReplacement(at);
-    },
-  },
+  revertSnapshot,
   {
     ...ofGuest,
     line: "snapshot delete {guest} {snapshot} --yes",
+    handlesData: true,
     weight: 4,
     isSensible: (at) => snapshotsOf(at).has(at.snapshot),
     mayRefuse: /uses too|attach it as/,
@@ -234,6 +257,7 @@ export const diskSteps: readonly StepKind[] = [
   },
   {
     line: "cancel-job",
+    topic: "basic",
     uses: ["cancel"],
     weight: 10,
     applies: ({ model }) => model.busy.size > 0,

@@ -1,5 +1,6 @@
 /** Failures that last until a later step ends them. At most one host is away, so the fleet keeps its quorum. */
 import type { HostFault, Model } from "../oracle/model.ts";
+import { awaitRecordedFirmware } from "../site/records.ts";
 import { promisedSurvivors } from "../status-rules.ts";
 import { allArePromised } from "./maintenance-steps.ts";
 import { type Context, isPromised, type Situation, type StepKind } from "./step.ts";
@@ -22,6 +23,7 @@ function hostFault(name: string, kind: HostFault["kind"], strike: (at: Context) 
     },
     isSensible: ({ model, host }) => [...model.guests.values()].some((guest) => (guest.host ?? host) === host),
     async procedure(at) {
+      await awaitRecordedFirmware(at.site, at.model);
       await strike(at);
       at.model.fault = { kind, host: at.host, wasHeld: at.model.isHostHeld };
       const isNoticed = async (observer: string) =>
@@ -91,6 +93,7 @@ export const faultSteps: readonly StepKind[] = [
   },
   {
     line: "takeover {guest} --from {host} --i-have-fenced {host}",
+    topic: "power-cut",
     weight: 4,
     applies: (at) => isAway("dead")(at) && isPromised(at),
     isSensible: ({ model, guest, host }) => model.guest(guest).host === host,

@@ -4,18 +4,18 @@ import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { templateWrite } from "../oracle/disks.ts";
 import type { Model } from "../oracle/model.ts";
 import { runOf } from "../oracle/processes.ts";
-import { createImage } from "../site/share.ts";
-import { type Context, hasPlaceForDisks, isHeld, isPromised, runs, type Situation, type StepKind } from "./step.ts";
+import { templateImage } from "../site/share.ts";
+import { hasPlaceForDisks, isFree, isHeld, isPromised, runs, type Situation, type StepKind } from "./step.ts";
 
-const [image, keyFile] = [`${nasPath}/template.qcow2`, `${nasPath}/key.pub`];
-const isFree = (model: Model, name: string) =>
-  ![model.guests, model.halfDeleted, model.held].some((set) => set.has(name));
+const [image, keyFile] = [templateImage, `${nasPath}/key.pub`];
 const isUnmanaged = (model: Model, name: string) => model.guests.get(name)?.isUnpromised === true;
 const keptDisks = /already exists|earlier guest/;
 
 function newGuest(options: string, weight: number, diskMib = 4): StepKind {
   return {
     line: `new {guest} --host {hostClass} --disk ${diskMib}M${options}`,
+    topic: `new${options}`,
+    createsGuests: true,
     weight,
     hasDryRun: true,
     applies: ({ model, pool }) => model.hasShare || pool !== undefined,
@@ -37,6 +37,7 @@ function cloneGuest(options: string, weight: number): StepKind {
   const isDown = options.includes("--down");
   return {
     line: `clone {guest} {clone} --host any${options}`,
+    handlesData: true,
     weight,
     hasDryRun: true,
     applies: (at) => isPromised(at) && (at.pool !== undefined || hasPlaceForDisks(at)),
@@ -44,9 +45,12 @@ function cloneGuest(options: string, weight: number): StepKind {
     mayRefuse: keptDisks,
     job: ({ guest, clone, pool }) => ({ kind: "clone", guest, name: clone, host_class: "any", down: isDown, pool }),
     effect({ model, guest, clone }) {
-      const { terms } = model.guest(guest);
+      const { terms, firmware } = model.guest(guest);
       const disks = new Map([...terms.disks].map(([target, { writes }]) => [target, { writes, files: [] }]));
-      model.add(clone, { ...terms, hostClass: "any", isDown, disks });
+      model.add(clone, { ...terms, hostClass: "any", isDown, disks }).firmware = firmware && {
+        ...firmware,
+        tpm: new Set(),
+      };
     },
   };
 }
@@ -54,6 +58,8 @@ function cloneGuest(options: string, weight: number): StepKind {
 function deleteGuest(disks: boolean, weight: number): StepKind {
   return {
     line: `delete {guest}${disks ? " --disks" : ""} --yes`,
+    topic: "basic",
+    handlesData: true,
     weight,
     hasDryRun: true,
     isSensible(at) {
@@ -81,17 +87,7 @@ function deleteGuest(disks: boolean, weight: number): StepKind {
   };
 }
 
-/** Creates and starts a guest with virsh, as an installer or a restore from a backup would. */
-async function install({ site, model, guest, terminal, format }: Context) {
-  const disk = createImage(`${site.newPath("installed").replace(/.*\//, "")}.${format}`, templateWrite);
-  const xml = `<domain type='qemu'><name>${guest}</name><memory unit='MiB'>64</memory>
-    <os><type arch='x86_64' machine='pc'>hvm</type></os><features><acpi/></features>
-    <devices><disk type='file'><driver type='${format}'/><source file='${disk.files[0]}'/><target dev='vda'/></disk></devices>
-    </domain>`;
-  await site.host(terminal).run(`echo "${xml}" | virsh define /dev/stdin; virsh start ${guest}`);
-  model.add(guest, { disks: new Map([["vda", disk]]) }).isUnpromised = true;
-  return undefined;
-}
+export const deleteWithDisks = deleteGuest(true, 3);
 
 function reboot(force: boolean): StepKind {
   return {
@@ -120,15 +116,8 @@ export const guestSteps: readonly StepKind[] = [
   cloneGuest("", 2),
   cloneGuest(" --down", 4),
   cloneGuest(" --pool {pool}", 2),
-  deleteGuest(false, 3),
-  deleteGuest(true, 6),
-  {
-    line: "install {guest} {format}",
-    weight: 5,
-    applies: ({ model, guest }) =>
-      model.hasShare && isFree(model, guest) && model.isCalm && model.drained.size + model.cordoned.size === 0,
-    procedure: install,
-  },
+  deleteGuest(false, 2),
+  deleteWithDisks,
   {
     line: "import {guest} --host any --push",
     weight: 50,
@@ -142,6 +131,7 @@ export const guestSteps: readonly StepKind[] = [
   },
   {
     line: "stop {guest} --no-wait",
+    topic: "basic",
     weight: 5,
     hasDryRun: true,
     applies: isPromised,

@@ -66,6 +66,7 @@ export const maintenanceSteps: readonly StepKind[] = [
   },
   {
     line: "cancel-move {guest}",
+    topic: "move",
     uses: ["move"],
     weight: 0.7,
     applies: (at) => runs(at) && destinations(at, at.guest).length > 0,

@@ -1,6 +1,7 @@
 /** The procedures of `docs/membership.md` and `docs/failures.md`. */
 import { until } from "../../support/until.ts";
 import { hostNames } from "../oracle/model.ts";
+import { awaitRecordedFirmware } from "../site/records.ts";
 import { isAway } from "./fault-steps.ts";
 import { allArePromised, canEmpty } from "./maintenance-steps.ts";
 import { drbdOf } from "./replica-steps.ts";
@@ -35,15 +36,15 @@ async function reinstall(at: Context, host: string, isMember: boolean): Promise<
   const join = `fleet join ${await createToken(at, isMember ? ` --for ${host}` : "")} --listen ${addressOf(at, host)}`;
   const isWitness = !at.model.hypervisors.includes(host);
   wipe(at, host);
-  at.model.backups.delete(host);
+  at.model.hostBackups.delete(host);
   at.model.cordoned.delete(host);
   await at.site.boot(host, ...(isWitness ? [`${join} --witness`] : [join, `fleet key import ${at.site.keyFile}`]));
 }
 
 async function backUp({ site, model }: Context): Promise<undefined> {
   for (const host of hostNames.filter((each) => each !== model.fault?.host)) {
-    model.backups.set(host, site.newPath("backup"));
-    await site.must(host, `fleet backup ${model.backups.get(host)}`);
+    model.hostBackups.set(host, site.newPath("backup"));
+    await site.must(host, `fleet backup ${model.hostBackups.get(host)}`);
   }
 }
 
@@ -51,7 +52,7 @@ async function restore(at: Context, host: string): Promise<void> {
   wipe(at, host);
   // The restored host has its former key, so it receives the orders that were stored for it.
   if (!at.model.fault?.hasStoredCordon) at.model.cordoned.delete(host);
-  await at.site.boot(host, `fleet restore ${at.model.backups.get(host)}`);
+  await at.site.boot(host, `fleet restore ${at.model.hostBackups.get(host)}`);
 }
 
 async function resetQuorum(at: Context): Promise<void> {
@@ -90,8 +91,20 @@ export const membershipSteps: readonly StepKind[] = [
     },
     effect: markRemoved,
   },
-  { line: "fleet remove {host} --force --reason lost --yes", weight: 2, applies: isLost, effect: markRemoved },
-  { line: "keys revoke {host} --reason stolen --yes", weight: 1.5, applies: isLost, effect: markRemoved },
+  {
+    line: "fleet remove {host} --force --reason lost --yes",
+    topic: "power-cut",
+    weight: 2,
+    applies: isLost,
+    effect: markRemoved,
+  },
+  {
+    line: "keys revoke {host} --reason stolen --yes",
+    topic: "power-cut",
+    weight: 1.5,
+    applies: isLost,
+    effect: markRemoved,
+  },
   ...(["removed", "dead"] as const).map(
     (kind): StepKind => ({
       line: `${kind === "dead" ? "reinstall" : "readmit"} {host}`,
@@ -109,12 +122,13 @@ export const membershipSteps: readonly StepKind[] = [
       },
     }),
   ),
-  { line: "back-up-hosts", uses: ["fleet backup"], weight: 1.5, procedure: backUp },
+  { line: "back-up-hosts", topic: "power-cut", uses: ["fleet backup"], weight: 1.5, procedure: backUp },
   {
     line: "restore {host}",
+    topic: "power-cut",
     uses: ["fleet restore"],
     weight: 5,
-    applies: (at) => isLost(at) && at.model.backups.has(at.host),
+    applies: (at) => isLost(at) && at.model.hostBackups.has(at.host),
     async procedure(at) {
       await restore(at, at.host);
       at.model.fault = undefined;
@@ -126,6 +140,7 @@ export const membershipSteps: readonly StepKind[] = [
     weight: 0.4,
     applies: (at) => isQuiet(at) && at.model.guests.size > 0,
     async procedure(at) {
+      await awaitRecordedFirmware(at.site, at.model);
       await Promise.all(others(at).map((host) => at.site.host(host).powerCut()));
       await resetQuorum(at);
       for (const host of others(at)) await reinstall(at, host, true);
@@ -137,6 +152,7 @@ export const membershipSteps: readonly StepKind[] = [
     weight: 0.4,
     applies: (at) => isQuiet(at) && at.model.guests.size > 0,
     async procedure(at) {
+      await awaitRecordedFirmware(at.site, at.model);
       await backUp(at);
       await Promise.all(at.site.equipment.hosts.map((host) => host.powerCut()));
       await restore(at, at.terminal);
@@ -151,7 +167,7 @@ export const membershipSteps: readonly StepKind[] = [
     weight: 0.7,
     applies: (at) => isQuiet(at) && at.host !== at.terminal,
     procedure: async (at) => withoutAgent(at, `keys rotate --host-key ${await createToken(at, ` --for ${at.host}`)}`),
-    effect: ({ model, host }) => model.backups.delete(host),
+    effect: ({ model, host }) => model.hostBackups.delete(host),
   },
   {
     line: "replace-fleet-key",
@@ -161,7 +177,7 @@ export const membershipSteps: readonly StepKind[] = [
     async procedure({ site, model, terminal }) {
       await site.must(terminal, "keys rotate");
       await site.shareKey(terminal);
-      model.backups.clear();
+      model.hostBackups.clear();
     },
   },
   {
@@ -173,6 +189,7 @@ export const membershipSteps: readonly StepKind[] = [
   },
   {
     line: "fleet voters --set {host}",
+    topic: "fleet voters",
     weight: 0.5,
     applies: ({ model }) => !model.fault && !model.hasOneVoter,
     isSensible: ({ model }) => model.held.size === 0,

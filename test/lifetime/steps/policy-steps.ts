@@ -1,11 +1,20 @@
 /** The commands that change policy and settings directly. */
 import { execFileSync } from "node:child_process";
 import { globSync, writeFileSync } from "node:fs";
-import type { Guest, Model, Terms } from "../oracle/model.ts";
+import type { Exit } from "../../support/fleet/client.ts";
+import type { Model, Policy, Terms } from "../oracle/model.ts";
 import { type Context, isPromised, type StepKind } from "./step.ts";
 
-function prepareEditor({ site, guest }: Context, attribute: string, value: string): void {
-  const edit = String.raw`s/(^\s*"${guest}"\s.*?${attribute}\s*=>\s*)"[^"]*"/$1"${value}"/ms`;
+const setting = (guest: string, attribute: string, value: string) =>
+  String.raw`s/(^\s*"${guest}"\s.*?${attribute}\s*=>\s*)"[^"]*"/$1"${value}"/ms`;
+
+/** @param edit Perl's substitutions for the whole text of each file */
+export function editPolicy(at: Context, edit: string): Promise<Exit> {
+  prepareEditor(at, edit);
+  return at.site.berth(at.terminal, "policy edit --yes --wait");
+}
+
+function prepareEditor({ site }: Context, edit: string): void {
   writeFileSync(site.editor, `#!/bin/sh\nexec perl -0pi -e '${edit}' "$@"\n`, { mode: 0o755 });
 }
 
@@ -17,23 +26,17 @@ function editState(state: "down" | "create", weight: number): StepKind {
     weight,
     ...(!isDown && { isRecovery: true }),
     applies: (at) => isPromised(at) && at.model.guest(at.guest).terms.isDown !== isDown,
-    procedure(at) {
-      prepareEditor(at, "environment_state", state);
-      return at.site.berth(at.terminal, "policy edit --yes --wait");
-    },
+    procedure: (at) => editPolicy(at, setting(at.guest, "environment_state", state)),
     effect: ({ model, guest }) => model.change(guest, { isDown }),
   };
 }
 
-const previous = (model: Model) => model.policies.at(-2)?.promises ?? new Map<Guest, Terms>();
 const disksOf = (terms: Iterable<Terms>) => new Set([...terms].flatMap(({ disks }) => [...disks.values()]));
 
 /** A rollback brings no deleted disk back, and the model follows a guest without a promise only while it runs. */
-function canRollBack(model: Model): boolean {
-  const promises = previous(model);
+function canReturnTo({ promises }: Policy, model: Model): boolean {
   const dropped = [...model.guests.values()].filter((guest) => !promises.has(guest));
   return (
-    model.policies.length > 1 &&
     model.busy.size + model.halfDeleted.size === 0 &&
     [...promises.keys()].every((guest) => (model.guests.get(guest.name) ?? model.deleted.get(guest.name)) === guest) &&
     [...disksOf(promises.values())].every(({ files }) => files.every((file) => model.images.has(file))) &&
@@ -41,8 +44,7 @@ function canRollBack(model: Model): boolean {
   );
 }
 
-function rollBack({ model }: Context): void {
-  const promises = previous(model);
+function returnTo({ promises }: Policy, model: Model): void {
   const attached = () => disksOf([...model.guests.values()].map(({ terms }) => terms));
   const known = new Set(model.spareDisks.splice(0)).union(attached());
   for (const [guest, terms] of promises) {
@@ -52,6 +54,26 @@ function rollBack({ model }: Context): void {
   for (const guest of model.guests.values()) guest.isUnpromised = !promises.has(guest);
   model.spareDisks.push(...known.difference(attached()));
 }
+
+/** @param candidates the oldest one that the model can follow is chosen */
+function rollback(which: string, candidates: (model: Model) => readonly Policy[]): StepKind {
+  const chosen = (model: Model) => candidates(model).find((policy) => canReturnTo(policy, model));
+  return {
+    line: `policy rollback --yes --to (${which})`,
+    topic: "rollback",
+    handlesData: true,
+    weight: 4,
+    hasDryRun: true,
+    applies: ({ model }) => chosen(model) !== undefined,
+    // A host that was away or reinstalled fetches only the newest policy.
+    mayRefuse: /there is no policy \d+ to roll back to/,
+    more: ({ model }) => `${chosen(model)?.number} --wait`,
+    effect: ({ model }) => returnTo(chosen(model) as Policy, model),
+  };
+}
+
+const withOldFiles = (model: Model) =>
+  model.policies.slice(0, -1).findLast((policy) => policy.files !== undefined && canReturnTo(policy, model));
 
 export const policySteps: readonly StepKind[] = [
   editState("down", 1),
@@ -64,21 +86,33 @@ export const policySteps: readonly StepKind[] = [
     async procedure(at) {
       const copy = at.site.newPath("policy");
       await at.site.must(at.terminal, `policy pull ${copy}`);
-      prepareEditor(at, "environment_host", at.hostClass);
+      prepareEditor(at, setting(at.guest, "environment_host", at.hostClass));
       execFileSync(at.site.editor, globSync(`${copy}/*.cf`));
       return at.site.berth(at.terminal, `policy push ${copy} --yes --wait`);
     },
     effect: ({ model, guest, hostClass }) => model.change(guest, { hostClass }),
   },
+  rollback("the policy before the last change", (model) => model.policies.slice(-2, -1)),
+  rollback("an older policy", (model) => model.policies.slice(-7, -2)),
   {
-    line: "policy rollback --yes --to (the policy before the last change)",
-    weight: 4,
-    hasDryRun: true,
-    applies: ({ model }) => canRollBack(model),
-    // A host that was away or reinstalled fetches only the newest policy.
-    mayRefuse: /there is no policy \d+ to roll back to/,
-    more: ({ model }) => `${model.policies.at(-2)?.number} --wait`,
-    effect: rollBack,
+    line: "keep-files",
+    topic: "old files",
+    weight: 8,
+    applies: ({ model }) => model.policies.length > 0 && !model.policies.slice(-3).some(({ files }) => files),
+    async procedure({ site, model, terminal }) {
+      const files = site.newPath("policy");
+      await site.must(terminal, `policy pull ${files}`);
+      Object.assign(model.policies.at(-1) as Policy, { files });
+    },
+  },
+  {
+    line: "policy push --force --yes --wait (old files)",
+    topic: "old files",
+    handlesData: true,
+    weight: 6,
+    applies: ({ model }) => withOldFiles(model) !== undefined,
+    more: ({ model }) => withOldFiles(model)?.files ?? "",
+    effect: ({ model }) => returnTo(withOldFiles(model) as Policy, model),
   },
   { line: "reload", weight: 0.3, applies: ({ model }) => model.policies.length > 0 },
   { line: "converge", weight: 0.3, mayRefuse: /./ },

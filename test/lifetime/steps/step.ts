@@ -1,6 +1,8 @@
 /** A step is one line, such as `h1 berth stop ant`, `h2 api stop ant` or `h1 do power-cut h3`. */
 import type { Exit } from "../../support/fleet/client.ts";
+import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { guestNames, hostNames, type Model, poolNames } from "../oracle/model.ts";
+import type { Report } from "../oracle/oracle.ts";
 import type { Site } from "../site/site.ts";
 
 /** The values of each placeholder. A repeated value is drawn more often. */
@@ -13,7 +15,7 @@ export const placeholders = {
   snapshot: ["one", "two"],
   target: ["vdb", "vdc"],
   cpus: ["1", "2"],
-  format: ["raw", "qcow2"],
+  moment: ["copying", "copied", "stopped"],
 };
 
 export type Values = Readonly<Record<keyof typeof placeholders, string>>;
@@ -26,8 +28,9 @@ export interface Situation extends Values {
 
 export interface Context extends Situation {
   readonly site: Site;
-  /** The output of the dry run. */
+  /** The output of the dry run or, in the effect of a step without one, that of the command. */
   readonly plan: string;
+  readonly report: Report;
   /** Adds something that must come true before the next step. */
   expect(what: string, holds: () => boolean | Promise<boolean>): void;
 }
@@ -36,10 +39,20 @@ export interface StepKind {
   /** The words after `berth`, or a procedure's name. A final remark in parentheses stands for the result of `more`. */
   readonly line: string;
   readonly weight: number;
+  /** A sequence draws the steps of some topics, those of `basic`, and all recoveries. @default the line's first word */
+  readonly topic?: string;
+  /** The step creates a guest from nothing, so every sequence needs some like it. */
+  readonly createsGuests?: true;
+  /** The step copies, switches or deletes data. */
+  readonly handlesData?: true;
+  /** The step exists only in releases that give guests an id. */
+  readonly needsIds?: true;
   /** Whether the model can predict the result. A replay skips the step otherwise. @default always */
   applies?(situation: Situation): boolean;
   /** Whether an operator would expect success. A calm fleet must not refuse it then. @default always */
   isSensible?(situation: Situation): boolean;
+  /** Whether the model has nothing that the command could rightly do. `checkPlan` reports it if it goes on. */
+  mustRefuse?(situation: Situation): boolean;
   /** Matches the documented refusals that `isSensible` does not predict. */
   readonly mayRefuse?: RegExp;
   /** The step ends a condition, and so is also run at the end of a sequence. */
@@ -55,6 +68,8 @@ export interface StepKind {
   procedure?(context: Context): Promise<Exit | undefined>;
   /** The commands that the procedure runs. */
   readonly uses?: readonly string[];
+  /** Compares the output of the dry run with the model. */
+  checkPlan?(context: Context): void;
   /** Changes the model once the step has succeeded. */
   effect?(context: Context): unknown;
 }
@@ -66,7 +81,7 @@ export interface Step {
   readonly values: Partial<Values>;
 }
 
-export function lineOf({ kind, values }: Step): string {
+export function lineOf({ kind, values }: Pick<Step, "kind" | "values">): string {
   return kind.line.replace(/\{(\w+)\}/g, (_, name: keyof Values) => values[name] ?? "");
 }
 
@@ -95,9 +110,13 @@ export function situationOf({ values, terminal }: Step, model: Model): Situation
   return { ...(values as Values), terminal, model };
 }
 
+export function isOffered({ needsIds }: StepKind, model: Model): boolean {
+  return !needsIds || model.hasIds;
+}
+
 export function applies(step: Step, model: Model): boolean {
   const isBusy = [step.values.guest, step.values.clone].some((name) => model.busy.has(name ?? ""));
-  if (isBusy || !model.availableHypervisors.includes(step.terminal)) return false;
+  if (isBusy || !isOffered(step.kind, model) || !model.availableHypervisors.includes(step.terminal)) return false;
   return step.kind.applies?.(situationOf(step, model)) ?? true;
 }
 
@@ -105,6 +124,13 @@ export function isSensible(step: Step, model: Model): boolean {
   return step.kind.isSensible?.(situationOf(step, model)) ?? true;
 }
 
+export function mustRefuse(step: Step, model: Model): boolean {
+  return step.kind.mustRefuse?.(situationOf(step, model)) ?? false;
+}
+
+export const isFile = (image: string) => image.startsWith(nasPath);
+export const isFree = (model: Model, name: string) =>
+  ![model.guests, model.halfDeleted, model.held].some((set) => set.has(name));
 export const isPromised = ({ model, guest }: Situation) => model.guests.has(guest) && !model.guest(guest).isUnpromised;
 export const runs = (at: Situation) => isPromised(at) && at.model.guest(at.guest).isRunning;
 export const isHeld = ({ model, guest }: Situation) => model.held.has(guest);
