@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { SeededChoice } from "../chaos/seeded-choice.ts";
-import { Model } from "./oracle/model.ts";
+import { Model, storages } from "./oracle/model.ts";
 import { stepKinds } from "./steps/all-steps.ts";
 import { isRestore, Swarm, topicOf } from "./steps/swarm.ts";
 
@@ -12,7 +12,8 @@ function draw(seed: number) {
   const model = Object.assign(new Model(layout), { hasBackups: true });
   const swarm = new Swarm(new SeededChoice(seed, 0), model);
   const kinds = Array.from({ length: 50 }, (_, index) => {
-    if (index === 10) Object.assign(model.add("ant", { disks: new Map() }), { host: "h1", isRunning: true });
+    const disks = new Map([["vda", { writes: new Set<number>(), files: [] }]]);
+    if (index === 10) Object.assign(model.add("ant", { disks }), { host: "h1", isRunning: true });
     const { kind, values } = swarm.draw();
     const guest = model.guests.get(values.guest ?? "");
     if (guest && kind.line.startsWith("backup create")) {
@@ -42,7 +43,9 @@ test("a sequence draws only from its own few topics, the basic steps and the rec
 });
 
 test("each topic is drawn for some sequence", () => {
-  const drawn = seeds(100).flatMap((seed) => new Swarm(new SeededChoice(seed, 0), new Model(layout)).topics);
+  const drawn = storages.flatMap((storage) =>
+    seeds(50).flatMap((seed) => new Swarm(new SeededChoice(seed, 0), new Model({ ...layout, storage })).topics),
+  );
   const optional = stepKinds.filter((kind) => !kind.isRecovery && topicOf(kind) !== "basic");
   expect(new Set(drawn)).toEqual(new Set(optional.map(topicOf)));
 });

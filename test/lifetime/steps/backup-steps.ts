@@ -1,6 +1,6 @@
 /** The making and keeping of backups. The daily ones are hours away, so that only steps make any. */
 import { newBackups } from "../oracle/backups.ts";
-import { type Context, isHeld, isPromised, type Situation, type StepKind } from "./step.ts";
+import { type Context, isHeld, isPromised, onShare, type Situation, type StepKind } from "./step.ts";
 
 /** A backup would wait for a guest that is about to start, or that no host has. */
 function isSettled(at: Situation): boolean {
@@ -79,8 +79,9 @@ export const backupSteps: readonly StepKind[] = [
   {
     line: "unmount-backups {host}",
     weight: 4,
+    isOffered: onShare,
     applies: ({ model, host }) =>
-      model.hasShare && model.hasBackups && !model.withoutBackups && model.availableHypervisors.includes(host),
+      model.hasBackups && !model.withoutBackups && model.availableHypervisors.includes(host),
     async procedure({ site, model, host }) {
       await site.backups.unmount(site.host(host));
       model.withoutBackups = host;
@@ -91,11 +92,12 @@ export const backupSteps: readonly StepKind[] = [
     uses: ["backup setup"],
     topic: "unmount-backups",
     weight: 10,
+    isOffered: onShare,
     applies: ({ model }) => model.withoutBackups !== undefined && !model.fault,
     mayRefuse: /./,
     async procedure(at) {
       const exit = await at.site.berth(at.terminal, setUpLine(at));
-      if (exit.code === 0) at.report("missing refusal", `the set-up has accepted that a host lacks the storage`);
+      if (exit.code === 0) at.report("missing refusal", "the set-up has accepted that a host lacks the storage");
       return exit;
     },
   },

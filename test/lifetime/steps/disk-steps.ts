@@ -81,7 +81,7 @@ function deleteVolume(which: string, weight: number, find: (at: Situation) => st
   return {
     line: `pool delete-volume {pool} --yes (${which} volume)`,
     topic: "set --pool",
-    handlesData: true,
+    ...(which === "spare" && { handlesData: true }),
     weight,
     hasDryRun: true,
     applies: (at) => at.model.busy.size === 0 && at.model.pools.has(at.pool) && find(at) !== undefined,

@@ -3,7 +3,7 @@ import type { HostFault, Model } from "../oracle/model.ts";
 import { awaitRecordedFirmware } from "../site/records.ts";
 import { promisedSurvivors } from "../status-rules.ts";
 import { allArePromised } from "./maintenance-steps.ts";
-import { type Context, isPromised, type Situation, type StepKind } from "./step.ts";
+import { type Context, isPromised, onShare, type Situation, type StepKind } from "./step.ts";
 
 export const isAway =
   (kind: HostFault["kind"]) =>
@@ -59,7 +59,8 @@ function shareState(state: Model["share"]): StepKind {
     line: `share ${state ?? "normal"}`,
     weight: state ? 1.2 : 12,
     ...(!state && { isRecovery: true }),
-    applies: ({ model }) => model.hasShare && !model.share !== !state,
+    isOffered: onShare,
+    applies: ({ model }) => !model.share !== !state,
     isSensible: ({ model }) => !state || model.guests.size > 0,
     async procedure({ site, model }) {
       site.equipment.setShare(state);

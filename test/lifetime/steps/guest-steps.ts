@@ -18,7 +18,7 @@ function newGuest(options: string, weight: number, diskMib = 4): StepKind {
     createsGuests: true,
     weight,
     hasDryRun: true,
-    applies: ({ model, pool }) => model.hasShare || pool !== undefined,
+    isOffered: (model) => model.hasShare || options.includes("--pool"),
     isSensible: ({ model, guest, pool }) => isFree(model, guest) && (!pool || model.pools.has(pool)),
     mayRefuse: diskMib < 4 ? /./ : keptDisks,
     more: () => `--image ${image} --ssh-key ${keyFile} --memory 64M --cpus 1 --bridge br0 --push`,

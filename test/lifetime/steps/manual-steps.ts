@@ -8,7 +8,7 @@ import { firmwareCode } from "../site/guest-image.ts";
 import { isImageRecorded } from "../site/records.ts";
 import { createImage, templateImage, variablesTemplate } from "../site/share.ts";
 import { editPolicy } from "./policy-steps.ts";
-import { type Context, isFile, isFree, runs, type Situation, type StepKind } from "./step.ts";
+import { type Context, isFile, isFree, onShare, runs, type Situation, type StepKind } from "./step.ts";
 
 /** The top image of a layered disk has this write, and only its base has the template's. */
 const layerWrite = 8;
@@ -48,7 +48,7 @@ function installation(variant: "raw" | "qcow2" | "uefi" | "layered"): StepKind {
     createsGuests: true,
     weight: 5,
     applies: ({ model, guest }) =>
-      model.hasShare && isFree(model, guest) && model.isCalm && model.drained.size + model.cordoned.size === 0,
+      isFree(model, guest) && model.isCalm && model.drained.size + model.cordoned.size === 0,
     async procedure(at) {
       const { site, model, guest, terminal } = at;
       const name = `${unusedName(at, "installed")}.${variant === "raw" ? "raw" : "qcow2"}`;
@@ -113,13 +113,13 @@ async function copyDisk(at: Context, path: string): Promise<undefined> {
   at.expect(`the hosts know that ${at.guest} is on ${path}`, () => isImageRecorded(at.site, at.model, path));
 }
 
-export const manualSteps: readonly StepKind[] = [
+const kinds: readonly StepKind[] = [
   ...(["raw", "qcow2", "uefi", "layered"] as const).map(installation),
   {
     line: "write-promise {guest}",
     uses: ["policy push"],
     weight: 5,
-    applies: ({ model, guest }) => model.hasShare && isFree(model, guest) && model.isCalm && model.policies.length > 0,
+    applies: ({ model, guest }) => isFree(model, guest) && model.isCalm && model.policies.length > 0,
     procedure: writePromise,
   },
   {
@@ -163,3 +163,5 @@ export const manualSteps: readonly StepKind[] = [
     },
   },
 ];
+
+export const manualSteps = kinds.map((kind): StepKind => ({ ...kind, isOffered: onShare }));

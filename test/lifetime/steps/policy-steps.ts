@@ -72,8 +72,14 @@ function rollback(which: string, candidates: (model: Model) => readonly Policy[]
   };
 }
 
-const withOldFiles = (model: Model) =>
-  model.policies.slice(0, -1).findLast((policy) => policy.files !== undefined && canReturnTo(policy, model));
+function withOldFiles(model: Model): Policy | undefined {
+  const now = model.policies.at(-1)?.promises;
+  const differs = ({ promises }: Policy) =>
+    promises.size !== now?.size || [...promises].some(([guest, terms]) => now.get(guest) !== terms);
+  return model.policies.findLast(
+    (policy) => policy.files !== undefined && differs(policy) && canReturnTo(policy, model),
+  );
+}
 
 export const policySteps: readonly StepKind[] = [
   editState("down", 1),

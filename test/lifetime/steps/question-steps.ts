@@ -5,7 +5,7 @@ import type { Question } from "../site/question.ts";
 import { revertSnapshot } from "./disk-steps.ts";
 import { deleteWithDisks } from "./guest-steps.ts";
 import { restoreLast } from "./restore-steps.ts";
-import { type Context, isPromised, lineOf, type Situation, type StepKind } from "./step.ts";
+import { type Context, isPromised, lineOf, onShare, type Situation, type StepKind } from "./step.ts";
 
 interface OpenQuestion extends Question {
   readonly kind: StepKind;
@@ -26,8 +26,8 @@ function asking(kind: StepKind): StepKind {
     line: `ask ${line}`,
     handlesData: true,
     weight: 4,
+    isOffered: onShare,
     applies: (at) =>
-      at.model.hasShare &&
       at.model.isCalm &&
       !openQuestions.has(at.model) &&
       isPromised(at) &&

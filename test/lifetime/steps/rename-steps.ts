@@ -2,12 +2,12 @@
 import { until } from "../../support/until.ts";
 import { undefineOutdated } from "./manual-steps.ts";
 import { editPolicy } from "./policy-steps.ts";
-import { type Context, isFree, isPromised, type Situation, type StepKind } from "./step.ts";
+import { type Context, isFree, isPromised, onShare, type Situation, type StepKind } from "./step.ts";
 
 /** libvirt 9 renames no domain that has snapshots. */
 function canRenameManually(at: Situation): boolean {
   const { model, guest, clone } = at;
-  if (!model.hasShare || !model.isCalm || model.held.size > 0 || !isPromised(at) || !isFree(model, clone)) return false;
+  if (!model.isCalm || model.held.size > 0 || !isPromised(at) || !isFree(model, clone)) return false;
   const { isRunning, mayRestart, mayMove, snapshots } = model.guest(guest);
   return isRunning && !mayRestart && !mayMove && snapshots.size === 0;
 }
@@ -38,6 +38,7 @@ export const renameSteps: readonly StepKind[] = [
     topic: "rename",
     handlesData: true,
     weight: 5,
+    isOffered: onShare,
     applies: canRenameManually,
     procedure: renameManually,
   },

@@ -7,8 +7,7 @@ import { type Context, isPromised, type Situation, type StepKind } from "./step.
 export const drbdOf = ({ site }: Context) => (site.equipment instanceof DrbdEquipment ? site.equipment : undefined);
 
 const isPoolHost = ({ model, host }: Situation) => !host || model.availableHypervisors.includes(host);
-const mayDegrade = (at: Situation) =>
-  !at.model.hasShare && at.model.isCalm && at.model.guests.size > 0 && isPoolHost(at);
+const mayDegrade = (at: Situation) => at.model.isCalm && at.model.guests.size > 0 && isPoolHost(at);
 const has = (kind: ReplicaFault["kind"]) => (at: Situation) =>
   at.model.replicaFault?.kind === kind && at.model.replicaFault.host === at.host && isPoolHost(at);
 const forEachPool = (script: string) => `for pool in ${poolNames.join(" ")}; do ${script}; done`;
@@ -79,11 +78,11 @@ async function replaceDisks(at: Context): Promise<undefined> {
 
 const onPool = {
   weight: 1.5,
-  applies: ({ model }: Situation) => !model.hasShare && model.replicaFault?.kind !== "unrepaired",
+  applies: ({ model }: Situation) => model.replicaFault?.kind !== "unrepaired",
   isSensible: ({ model, pool }: Situation) => model.pools.has(pool),
 };
 
-export const replicaSteps: readonly StepKind[] = [
+const kinds: readonly StepKind[] = [
   // A paused resync stands for that of a large volume.
   fault("begin-resync {host}", "resync", ({ site, host }) =>
     site
@@ -141,3 +140,5 @@ export const replicaSteps: readonly StepKind[] = [
     job: ({ guest }) => ({ kind: "repair-replicas", guest }),
   },
 ];
+
+export const replicaSteps = kinds.map((kind): StepKind => ({ ...kind, isOffered: (model) => !model.hasShare }));

@@ -197,12 +197,8 @@ export const restoreSteps: readonly StepKind[] = [
     uses: ["restore"],
     handlesData: true,
     weight: 4,
-    applies: (at) =>
-      canRestoreAll(at) &&
-      at.model.layout.storage === "share" &&
-      runs(at) &&
-      isPredictable(at, {}) &&
-      expectedBackup(at, {}) !== undefined,
+    isOffered: ({ layout }) => layout.storage === "share",
+    applies: (at) => canRestoreAll(at) && runs(at) && isPredictable(at, {}) && expectedBackup(at, {}) !== undefined,
     mayRefuse: /./,
     procedure: restoreLosingStorage,
     effect(at) {

@@ -45,8 +45,8 @@ export interface StepKind {
   readonly createsGuests?: true;
   /** The step copies, switches or deletes data. */
   readonly handlesData?: true;
-  /** The step exists only in releases that give guests an id. */
-  readonly needsIds?: true;
+  /** Whether the fleet's storage and release have the step at all. @default always */
+  isOffered?(model: Model): boolean;
   /** Whether the model can predict the result. A replay skips the step otherwise. @default always */
   applies?(situation: Situation): boolean;
   /** Whether an operator would expect success. A calm fleet must not refuse it then. @default always */
@@ -110,13 +110,10 @@ export function situationOf({ values, terminal }: Step, model: Model): Situation
   return { ...(values as Values), terminal, model };
 }
 
-export function isOffered({ needsIds }: StepKind, model: Model): boolean {
-  return !needsIds || model.hasIds;
-}
-
 export function applies(step: Step, model: Model): boolean {
   const isBusy = [step.values.guest, step.values.clone].some((name) => model.busy.has(name ?? ""));
-  if (isBusy || !isOffered(step.kind, model) || !model.availableHypervisors.includes(step.terminal)) return false;
+  if (isBusy || step.kind.isOffered?.(model) === false || !model.availableHypervisors.includes(step.terminal))
+    return false;
   return step.kind.applies?.(situationOf(step, model)) ?? true;
 }
 
@@ -128,6 +125,7 @@ export function mustRefuse(step: Step, model: Model): boolean {
   return step.kind.mustRefuse?.(situationOf(step, model)) ?? false;
 }
 
+export const onShare = (model: Model) => model.hasShare;
 export const isFile = (image: string) => image.startsWith(nasPath);
 export const isFree = (model: Model, name: string) =>
   ![model.guests, model.halfDeleted, model.held].some((set) => set.has(name));

@@ -5,7 +5,7 @@
 import type { Random } from "../../support/random.ts";
 import type { Model } from "../oracle/model.ts";
 import { allSteps, stepKinds } from "./all-steps.ts";
-import { applies, commandsOf, isOffered, isSensible, mustRefuse, type Step, type StepKind } from "./step.ts";
+import { applies, commandsOf, isSensible, mustRefuse, type Step, type StepKind } from "./step.ts";
 
 /** How many topics of each sort a sequence gets, besides the basic one. */
 const topicCounts = { creation: 2, data: 4, other: 6 };
@@ -28,7 +28,7 @@ export class Swarm {
     this.#random = random;
     this.#model = model;
     const optional = stepKinds.filter(
-      (kind) => !kind.isRecovery && topicOf(kind) !== "basic" && isOffered(kind, model),
+      (kind) => !kind.isRecovery && topicOf(kind) !== "basic" && kind.isOffered?.(model) !== false,
     );
     this.topics = Object.entries(topicCounts).flatMap(([sort, count]) => {
       const left = [...new Set(optional.filter((kind) => sortOf(kind) === sort).map(topicOf))];
