@@ -4,7 +4,7 @@ import type { JobItem } from "@berth/agent/status/items/job-items";
 import type { Exit } from "../support/fleet/client.ts";
 import { until } from "../support/until.ts";
 import { BackupRules } from "./backup-rules.ts";
-import { imageAt } from "./oracle/disks.ts";
+import { imageAt, isOfFirmware } from "./oracle/disks.ts";
 import type { Model } from "./oracle/model.ts";
 import { Oracle, type Report } from "./oracle/oracle.ts";
 import { overlaps, runOf } from "./oracle/processes.ts";
@@ -117,7 +117,7 @@ export class Life {
       : { exit: await (step.kind.procedure?.(context) ?? send(site, step, model, false)), job: undefined };
     const output = `${exit?.output ?? ""}${job?.error?.message ?? ""}`;
     const apply = () => step.kind.effect?.({ ...context, plan: plan || output });
-    if (exit?.code === "crashed" || exit?.code === 500) this.#report("crash", output);
+    if (exit) this.#checkCrash(exit);
     if (job !== undefined && isOpen(job)) {
       this.#openJobs.set(job.id, (isDone) => {
         if (isDone) apply();
@@ -136,10 +136,15 @@ export class Life {
     const state = async () =>
       [await this.#site.policyNumber(step.terminal), ...(await this.#site.equipment.list()).keys()].join(" ");
     const [before, exit, after] = [await state(), await send(this.#site, step, this.#model, true), await state()];
-    if (exit.code === "crashed" || exit.code === 500) this.#report("crash", exit.output);
+    this.#checkCrash(exit);
     if (before !== after && this.#openJobs.size === 0)
       this.#report("dry run", `it has changed "${before}" to "${after}"`);
     return exit;
+  }
+
+  /** The API has the status 500 for a storage that fails too. */
+  #checkCrash({ code, output }: Exit): void {
+    if (code === "crashed" || (code === 500 && !this.#model.explainsRefusal("", output))) this.#report("crash", output);
   }
 
   /** The operator walks away from a job that waits. A calm fleet must finish it. */
@@ -167,7 +172,7 @@ export class Life {
     // The name of a volume contains the id of its job, which a dry run does not have yet.
     const images = (paths: readonly string[] | null) =>
       (paths ?? [])
-        .filter((path) => !path.endsWith(".owner") && !path.startsWith("/var/lib/libvirt/"))
+        .filter((path) => !path.endsWith(".owner") && !isOfFirmware(path))
         .map(imageAt)
         .map((path) => path.replace(/-[\da-f]{8}\b/, ""))
         .sort()

@@ -40,7 +40,7 @@ export async function disagreements(site: Site, model: Model): Promise<string[]>
       if (shown?.host !== place) found.push(`${host} shows ${name} on ${shown?.host}, but it runs on ${place}`);
       if (guest.isUnpromised) continue;
       if (shown && shown.owner !== place) found.push(`${host} shows ${shown.owner} as the owner of ${name}`);
-      const needsPin = guest.terms.hostClass === host;
+      const needsPin = guest.terms.hostClass === host && !model.isPreviousRelease;
       if (place === host && needsPin && !status.guests.pinned?.some((pin) => pin.name === name))
         found.push(`${name} is not pinned`);
       const isExplained = status.findings?.some(({ guests }) => guests.includes(name)) || model.held.size > 0;
@@ -68,11 +68,11 @@ export async function checkFindings(site: Site, model: Model, report: Report): P
   }
 }
 
-/** No step runs a guest twice, and only the snapshot commands change a domain without policy. */
+/** No step runs a guest twice, and only snapshots and a manual rename change a domain without policy. */
 export async function checkEvents(site: Site, model: Model, since: Date, report: Report): Promise<void> {
   const isGroundless = ({ code, guest = "" }: EventItem) =>
     code === "DUPLICATE_GUEST" ||
-    (code === "DEFINITION_REVERTED" && !model.busy.has(guest) && !model.guests.get(guest)?.hasHadSnapshot);
+    (code === "DEFINITION_REVERTED" && !model.busy.has(guest) && !model.guests.get(guest)?.hasDrifted);
   for (const host of hostNames.filter((name) => name !== model.fault?.host))
     for (const event of await site.list<EventItem>(host, `events?since=${since.toISOString()}`))
       if (isGroundless(event)) report("false alarm", `${host} has logged ${event.code}: ${event.text}`);

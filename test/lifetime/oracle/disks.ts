@@ -35,6 +35,9 @@ export function imageAt(place: string): string {
   return place.startsWith("/") ? place : `rbd:${/\w+\/[\w-]+$/.exec(place)}`;
 }
 
+/** UEFI variables are checked by their contents, and a barrier comes and goes with each change of them. */
+export const isOfFirmware = (path: string) => /_VARS|\.berth-switch/.test(path);
+
 /** A file in a subdirectory belongs to the pool of that name. */
 export function listFiles(directory: string): Map<string, Image> {
   const files = new Map<string, Image>();
@@ -42,8 +45,7 @@ export function listFiles(directory: string): Map<string, Image> {
     const path = `${directory}/${name}`;
     const status = statSync(path, { throwIfNoEntry: false });
     const pool = /^[^/]+(?=\/)/.exec(name)?.[0];
-    // A barrier comes and goes with each change of a guest's firmware state.
-    if (status?.isFile() && !name.includes(".berth-switch"))
+    if (status?.isFile() && !isOfFirmware(name))
       files.set(path, { version: `${status.ino} ${status.size} ${status.mtimeMs}`, pool });
   }
   return files;

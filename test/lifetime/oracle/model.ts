@@ -61,8 +61,8 @@ export interface Guest {
   hasLostHome?: boolean;
   /** The host that took a snapshot before the first run, with the warning that the guest must first start there. */
   snapshotHost?: string;
-  /** Taking a snapshot can remove detached disks from its definition, and returning to one restores an older one. */
-  hasHadSnapshot?: boolean;
+  /** A snapshot or `virsh domrename` has left a definition that policy may have to correct. */
+  hasDrifted?: boolean;
   /** A command or a documented rule allows its present run to end, or to migrate. */
   mayRestart?: boolean;
   mayMove?: boolean;
@@ -143,8 +143,8 @@ export class Model {
   fullGroups: string | undefined;
   /** What the storage had at the last check. */
   images: ReadonlyMap<string, Image> = new Map();
-  /** Whether the release under test gives guests an id, which 0.5.0 does not. */
-  hasIds = true;
+  /** @until 0.7.0: release 0.5.0 pins no guest by default, and has no commands for guests' ids. */
+  isPreviousRelease = false;
   isShutDown = false;
   hasOneVoter = false;
   hasBackups = false;

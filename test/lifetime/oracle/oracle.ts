@@ -102,7 +102,8 @@ export class Oracle {
     delete guest.takenOverBy;
     guest.mayMove = model.drained.has(process.host);
     guest.mayRestart = model.mayEnd(guest) || (guest.mayMove && guest.mayRestart === true);
-    if (!model.isOutOfReach(guest)) guest.isPinned = guest.terms.hostClass === process.host && !guest.isUnpromised;
+    if (!model.isOutOfReach(guest) && !model.isPreviousRelease)
+      guest.isPinned = guest.terms.hostClass === process.host && !guest.isUnpromised;
     return true;
   }
 
@@ -142,7 +143,8 @@ export class Oracle {
     if (guest.firmware === undefined) return;
     if (process.firmware === undefined) return this.#report("hardware", `${guest.name} runs without UEFI variables`);
     // A change that its host cannot record would rightly keep the guest from starting elsewhere.
-    const number = model.isOutOfReach(guest) || guest.isUnpromised ? undefined : this.#nextWrite++;
+    const number =
+      model.isOutOfReach(guest) || guest.isUnpromised || model.share === "full" ? undefined : this.#nextWrite++;
     const written = new Set(number === undefined ? [] : [number]);
     if (number !== undefined && !(await writeFirmware(process, number))) model.unacknowledged.add(number);
     const stored = readFirmware(process.firmware);

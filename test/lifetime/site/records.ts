@@ -18,7 +18,7 @@ export async function awaitRecordedFirmware(site: Site, model: Model): Promise<v
     globSync(`${nasPath}/**/*.berth-switch`).length === 0 &&
     model.hypervisors.every((host) => {
       const states = statesOn(site.host(host).root);
-      return guests.every((guest) => hasLastWrites(states, guest));
+      return guests.every((guest) => hasLastWrites(site, states, guest));
     });
   await until("the hosts have the firmware state of all guests", isRecorded, site.timeoutMs, 200);
 }
@@ -41,8 +41,10 @@ function statesOn(root: string): Buffer[] {
     .map((text) => gunzipSync(Buffer.from(text, "base64")));
 }
 
-function hasLastWrites(states: readonly Buffer[], { firmware }: Guest): boolean {
-  return (["variables", "tpm"] as const).every((kind) =>
+/** A clone has its UEFI variables on the share, and so needs no copy of them. */
+function hasLastWrites(site: Site, states: readonly Buffer[], { name, firmware }: Guest): boolean {
+  const isShared = site.runningCopy(name)?.firmware?.variables.includes(nasPath);
+  return (isShared ? (["tpm"] as const) : (["variables", "tpm"] as const)).every((kind) =>
     states.some((state) => firmware?.[kind].isSubsetOf(writesInFirmware[kind](state))),
   );
 }

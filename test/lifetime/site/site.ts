@@ -1,5 +1,5 @@
 /** The fleet of one sequence, as its operator reaches it. */
-import { existsSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { type IncomingMessage, request } from "node:http";
 import { text } from "node:stream/consumers";
 import type { StatusItem } from "@berth/agent/status/items/status-items";
@@ -34,7 +34,8 @@ export class Site {
   /** Starts the machines. {@link setUp} then starts Berth. */
   static async start(model: Model, checkout: string | undefined): Promise<Site> {
     const kind = model.layout.storage === "drbd" ? DrbdEquipment : PrivateEquipment;
-    model.hasIds = existsSync(`${checkout ?? `${import.meta.dirname}/../../..`}/packages/cli/src/commands/rename.ts`);
+    if (checkout !== undefined)
+      model.isPreviousRelease = JSON.parse(readFileSync(`${checkout}/package.json`, "utf8")).version.startsWith("0.5.");
     return new Site(await kind.start({ model, checkout }), model);
   }
 

@@ -22,8 +22,9 @@ const hasFreeTarget = (at: Situation) => isPromised(at) && !termsOf(at).disks.ha
 
 const spares = ({ model }: Situation) =>
   model.spareDisks.filter(({ files }) => files.length > 0 && files.every((file) => model.images.has(file)));
-/** `attach` takes no volume of Ceph or DRBD. Only a rollback gives one back. */
-const newestSpare = (at: Situation) => spares(at).findLast(({ files }) => files.every(isFile))?.files[0] ?? "";
+/** `attach` takes no volume of Ceph or DRBD, and would not find the base of a layered disk. */
+const isAttachable = (image: string) => isFile(image) && !image.includes("/layered-");
+const newestSpare = (at: Situation) => spares(at).findLast(({ files }) => files.every(isAttachable))?.files[0] ?? "";
 const inPool = ({ model, pool }: Situation, files: readonly string[]) =>
   files.findLast((file) => model.images.get(file)?.pool === pool);
 /** A snapshot needs all disks to be files, or all to be on Ceph. */
@@ -212,7 +213,7 @@ export const diskSteps: readonly StepKind[] = [
     isSensible: (at) => canSnapshot(at) && !snapshotsOf(at).has(at.snapshot),
     job: ({ guest, snapshot }) => ({ kind: "create-snapshot", guest, name: snapshot }),
     effect(at) {
-      at.model.guest(at.guest).hasHadSnapshot = true;
+      at.model.guest(at.guest).hasDrifted = true;
       const [, host] = /only (\S+) knows the snapshot/.exec(at.plan) ?? [];
       if (host !== undefined) at.model.guest(at.guest).snapshotHost = host;
       const included = [...termsOf(at).disks].filter(([target]) => !at.plan.includes(`does not include ${target}`));

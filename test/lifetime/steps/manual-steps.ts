@@ -51,7 +51,7 @@ function installation(variant: "raw" | "qcow2" | "uefi" | "layered"): StepKind {
       isFree(model, guest) && model.isCalm && model.drained.size + model.cordoned.size === 0,
     async procedure(at) {
       const { site, model, guest, terminal } = at;
-      const name = `${unusedName(at, "installed")}.${variant === "raw" ? "raw" : "qcow2"}`;
+      const name = `${unusedName(at, variant === "layered" ? "layered" : "installed")}.${variant === "raw" ? "raw" : "qcow2"}`;
       const disk = createImage(name, variant === "layered" ? layerWrite : templateWrite);
       disk.writes = new Set([...disk.writes, templateWrite]);
       const xml = domainXml(guest, disk, variant, variablesPath(at));

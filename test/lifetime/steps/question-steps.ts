@@ -25,7 +25,7 @@ function asking(kind: StepKind): StepKind {
   return {
     line: `ask ${line}`,
     handlesData: true,
-    weight: 4,
+    weight: 6,
     isOffered: onShare,
     applies: (at) =>
       at.model.isCalm &&
@@ -52,7 +52,7 @@ async function answer({ model, report }: Context) {
   const { kind, asked, subject } = question;
   openQuestions.delete(model);
   const [now, exit] = [subjectOf(asked), await question.confirm()];
-  if (exit.code !== 0) return exit;
+  if (exit.code !== 0 || (kind === deleteWithDisks && now.guest === undefined)) return exit;
   const hasOtherDisks = kind === deleteWithDisks && !isDeepStrictEqual(now.files, subject.files);
   const change = [
     now.guest !== subject.guest && `${asked.guest} is another guest`,
@@ -70,7 +70,7 @@ export const questionSteps: readonly StepKind[] = [
   asking(revertSnapshot),
   {
     line: "answer",
-    weight: 4,
+    weight: 3,
     isRecovery: true,
     applies({ model }) {
       const name = openQuestions.get(model)?.asked.guest;

@@ -25,7 +25,7 @@ async function renameManually(at: Context) {
   if (exit.code !== 0) throw new Error(`the policy cannot be given the new name: ${exit.output}`);
   // Whether the stop follows the guest to its new name is not documented.
   await site.berth(terminal, `start ${clone} --no-wait`);
-  model.rename(guest, clone).mayRestart = true;
+  Object.assign(model.rename(guest, clone), { mayRestart: true, hasDrifted: true });
   // An earlier policy may derive the UUID from the former name, and so describe another guest.
   model.policies.length = 0;
   return undefined;

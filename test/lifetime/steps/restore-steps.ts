@@ -72,7 +72,7 @@ function restore(options: string, weight: number, form: Form = {}): StepKind {
   };
   return {
     line: `restore {guest} --yes${options}`,
-    topic: options === "" ? "basic" : `restore${options}`,
+    topic: earlierBy ? "earlier backups" : isCopy ? "restore --as" : intoPool ? "set --pool" : "basic",
     handlesData: true,
     weight,
     hasDryRun: true,
@@ -190,6 +190,7 @@ export const restoreSteps: readonly StepKind[] = [
       const hasPlainDisks = [...guest.terms.disks.values()].every(({ files }) => files.length === 1);
       return isSettled && guest.host !== undefined && hasPlainDisks && filesOf(guest).every(isFile);
     },
+    mustRefuse: (at) => expectedBackup(at, {}) === undefined,
     procedure: restoreAllWithoutImages,
   },
   {

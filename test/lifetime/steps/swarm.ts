@@ -8,7 +8,7 @@ import { allSteps, stepKinds } from "./all-steps.ts";
 import { applies, commandsOf, isSensible, mustRefuse, type Step, type StepKind } from "./step.ts";
 
 /** How many topics of each sort a sequence gets, besides the basic one. */
-const topicCounts = { creation: 2, data: 4, other: 6 };
+const topicCounts = { creation: 2, data: 5, other: 6 };
 const [dataShare, restoreShare] = [0.5, 0.09];
 
 export const topicOf = ({ topic, line }: StepKind) => topic ?? line.replace(/ .*/, "");
