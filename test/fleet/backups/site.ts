@@ -2,11 +2,11 @@
 
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { BackupItem } from "@berth/agent/status/items/backup-items";
-import { expect } from "vitest";
+import { expect, vi } from "vitest";
 import { osXml } from "../../differential/guest.ts";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
 import type { Command } from "../jobs/commands.ts";
-import { blockBytes, Site } from "../jobs/site.ts";
+import { blockBytes, Site, type SiteOptions } from "../jobs/site.ts";
 
 export const directory = `${nasPath}/backup`;
 export const soon = { timeout: 90_000, interval: 200 };
@@ -20,12 +20,15 @@ export class BackupSite {
     this.keyFile = site.keyFile;
   }
 
-  static async start(guests: Readonly<Record<string, Pick<Command, "disks" | "firmware">>>): Promise<BackupSite> {
+  static async start(
+    guests: Readonly<Record<string, Pick<Command, "disks" | "firmware">>>,
+    options: SiteOptions = {},
+  ): Promise<BackupSite> {
     const subjects = Object.entries(guests).map(([guest, parts]) => ({
       guest,
       command: { name: guest, line: "", achieves: {}, ...parts },
     }));
-    return new BackupSite(await Site.start(subjects, {}));
+    return new BackupSite(await Site.start(subjects, options));
   }
 
   /** The signer runs no guest, so each command also crosses hosts. */
@@ -120,8 +123,9 @@ export class BackupSite {
     return found;
   }
 
-  runs(guest: string): Promise<void> {
-    return expect.poll(async () => (await this.site.locate(guest)).state, soon).toBe("running");
+  async runs(guest: string): Promise<void> {
+    const isRunning = async () => expect((await this.site.locate(guest)).state).toBe("running");
+    await vi.waitFor(isRunning, soon).catch(async () => expect.fail(await this.berth(`explain ${guest}`)));
   }
 
   /** Copies to this directory hang until the result is disposed of. */

@@ -14,7 +14,7 @@ import type { StateRecordStore } from "../storage/records/state-record-store.ts"
 interface DetailsDependencies {
   readonly rpc: Caller<typeof guestCalls>;
   readonly records: Pick<StateRecordStore, "get" | "guests">;
-  readonly startCheck: Pick<StartCheck, "recordOf" | "dataObstacles" | "incompleteCopy" | "reverting">;
+  readonly startCheck: Pick<StartCheck, "recordOf">;
 }
 
 /** `host` runs the guest, ran it last, or has it before its first run. `unknown` says why there are no details. */
