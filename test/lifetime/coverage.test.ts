@@ -43,7 +43,6 @@ test("each command of the CLI is drawn or exempted", async () => {
     "It is for DRBD resources outside pools.": "mark-replica",
     "It is another name for a command that is drawn.": "forget, witness, keys export, keys import",
     "It runs on every host throughout a sequence.": "agent, dead-man, hook",
-    "Its step is not written yet.": "rename",
     "It creates another fleet.": "fleet init, demo, sim",
     "Only systemd runs it, and the hosts of this test have none.": "host-shutdown",
   });
@@ -51,7 +50,7 @@ test("each command of the CLI is drawn or exempted", async () => {
 
 test("each job of the API is drawn or exempted", () => {
   const kinds = guestCommandSchema.options.map(({ shape }) => shape.kind.value);
-  expectCovered(kinds, sentKinds("job"), { "Its step is not written yet.": "rename" });
+  expectCovered(kinds, sentKinds("job"), {});
 });
 
 test("each operator command of the API is drawn or exempted", () => {

@@ -3,11 +3,11 @@ import { appendFileSync } from "node:fs";
 import type { JobItem } from "@berth/agent/status/items/job-items";
 import type { Exit } from "../support/fleet/client.ts";
 import { until } from "../support/until.ts";
-import { BackupRules } from "./backup-rules.ts";
 import { imageAt, isOfFirmware } from "./oracle/disks.ts";
 import type { Model } from "./oracle/model.ts";
 import { Oracle, type Report } from "./oracle/oracle.ts";
 import { overlaps, runOf } from "./oracle/processes.ts";
+import { OwnershipRules } from "./ownership-rules.ts";
 import { send } from "./site/send.ts";
 import type { Site } from "./site/site.ts";
 import {
@@ -33,7 +33,7 @@ export class Life {
   readonly #model: Model;
   readonly #report: Report;
   readonly #oracle: Oracle;
-  readonly #backups: BackupRules;
+  readonly #ownership: OwnershipRules;
   readonly #goals = new Map<string, () => boolean | Promise<boolean>>();
   /** What each open job does to the model when it ends. */
   readonly #openJobs = new Map<string, (isDone: boolean) => void>();
@@ -46,7 +46,7 @@ export class Life {
     this.#model = model;
     this.#report = report;
     this.#oracle = new Oracle(model, site.equipment, report);
-    this.#backups = new BackupRules(site, model, report);
+    this.#ownership = new OwnershipRules(site, model, report);
     const { equipment } = site;
     site.log = (text) => appendFileSync(`${equipment.folder}/commands.log`, `${new Date().toISOString()} ${text}\n`);
     equipment.onWatchdog?.((host) => {
@@ -92,7 +92,7 @@ export class Life {
     await this.#eventually("the fleet settles", () => this.#awaited());
     await this.#oracle.checkGuests(site.processes());
     const { created, deleted } = await this.#oracle.checkFiles(site.processes());
-    await this.#backups.check(step.terminal);
+    await this.#ownership.check(step.terminal);
     await checkFindings(site, model, this.#report);
     await checkEvents(site, model, began, this.#report);
     const number = await site.policyNumber(step.terminal);
@@ -253,7 +253,7 @@ export class Life {
     await this.#eventually("the fleet settles", () => this.#awaited());
     await this.#oracle.checkGuests(this.#site.processes());
     await this.#oracle.checkFiles(this.#site.processes());
-    await this.#backups.check("h1");
+    await this.#ownership.check("h1");
   }
 
   [Symbol.dispose](): void {

@@ -12,6 +12,7 @@ export interface ListedBackup {
   readonly name: string;
   readonly of_present_guest: boolean;
   readonly renamed_to?: string | undefined;
+  readonly guest_id?: string | null;
 }
 
 export const manifestOf = ({ folder }: Pick<Backup, "folder">) => `${folder}/manifest.json`;
@@ -76,6 +77,8 @@ export function misassigned(model: Model, name: string, listed: readonly ListedB
     const owner = model.isPresent(guest) ? guest.name : undefined;
     if (item === undefined)
       return owner === name && !model.mayExpire(backup) ? `${describe(backup)} is not listed for ${name}` : [];
+    if (guest.id !== undefined && item.guest_id !== guest.id)
+      return `${describe(backup)} belongs to the guest ${guest.id}, but is listed for ${item.guest_id}`;
     const shown = item.of_present_guest ? (item.renamed_to ?? guestName) : undefined;
     const text = (holder: string | undefined) => (holder ? `the present ${holder}` : "a former guest");
     return shown === owner ? [] : `${describe(backup)} belongs to ${text(owner)}, but is listed for ${text(shown)}`;

@@ -34,11 +34,19 @@ export interface Terms {
   readonly cpus: number;
   readonly disks: ReadonlyMap<string, Disk>;
   readonly devices: readonly ("cdrom" | "bridge")[];
+  /** The promise names no file for vda, so Berth builds that disk from the template whenever it is missing. */
+  readonly buildsDisk?: boolean;
 }
 
 /** The object is the guest's identity. A later guest of the same name is another object. */
 export interface Guest {
   name: string;
+  /** Every name that it has had. */
+  readonly names: Set<string>;
+  /** The id that Berth has shown for it. */
+  id?: string;
+  /** It was deleted, and some host may lack its record. */
+  isForgotten?: boolean;
   terms: Terms;
   readonly snapshots: Map<string, ReadonlyMap<Disk, ReadonlySet<number>>>;
   /** The writes in its UEFI variables and its TPM, if it has those. */
@@ -87,6 +95,7 @@ export interface Backup {
 export interface Policy {
   readonly number: number;
   readonly promises: ReadonlyMap<Guest, Terms>;
+  readonly names: ReadonlyMap<Guest, string>;
   /** The directory with the operator's copy of its files. */
   files?: string;
 }
@@ -109,7 +118,9 @@ export interface ReplicaFault {
 export class Model {
   readonly layout: Layout;
   readonly guests = new Map<string, Guest>();
-  /** The deleted guests whose disks were kept. */
+  /** The deleted guests whose disks were kept, with the oldest first. */
+  readonly kept = new Set<Guest>();
+  /** Those of them that are the last guest of their name. */
   readonly deleted = new Map<string, Guest>();
   /** The names that were deleted while a host was away, so that the command must be repeated. */
   readonly halfDeleted = new Set<string>();
@@ -206,16 +217,44 @@ export class Model {
 
   add(name: string, terms: Pick<Terms, "disks"> & Partial<Terms>): Guest {
     const defaults = { hostClass: "any", isDown: false, cpus: 1, devices: [] };
-    return this.enter({ name, terms: { ...defaults, ...terms }, snapshots: new Map(), isRunning: false }, name);
+    return this.enter(
+      { name, names: new Set(), terms: { ...defaults, ...terms }, snapshots: new Map(), isRunning: false },
+      name,
+    );
   }
 
   /** Gives a free name to a new, restored or renamed guest. */
   enter(guest: Guest, name: string): Guest {
     if (this.guests.has(name)) throw new Error(`the command has succeeded, but the name ${name} is in use`);
     this.guests.set(name, Object.assign(guest, { name, followsLostRecord: this.recordHolders.get(name)?.size === 0 }));
-    this.deleted.delete(name);
+    this.#claim(guest);
     this.halfDeleted.delete(name);
     return guest;
+  }
+
+  /** Gives a guest the name that an earlier policy has for it. */
+  reinstate(guest: Guest, name: string): void {
+    if (this.isPresent(guest)) this.guests.delete(guest.name);
+    // A stop belongs to the name, and ends when another guest gets that.
+    if (name !== guest.name) guest.isStopped = false;
+    this.guests.set(name, Object.assign(guest, { name }));
+    this.#claim(guest);
+  }
+
+  #claim(guest: Guest): void {
+    const earlier = this.deleted.get(guest.name);
+    if (earlier !== undefined && earlier !== guest) earlier.isStopped = false;
+    for (const [name, each] of this.deleted) if (each === earlier || each === guest) this.deleted.delete(name);
+    this.kept.delete(guest);
+    guest.names.add(guest.name);
+    guest.isForgotten = false;
+  }
+
+  /** Returns the guests that were deleted, and whose disks or backups remain. */
+  formerGuests(): Guest[] {
+    return [...new Set([...this.backups.map(({ guest }) => guest), ...this.kept])].filter(
+      (guest) => !this.isPresent(guest),
+    );
   }
 
   rename(from: string, to: string): Guest {
@@ -241,7 +280,8 @@ export class Model {
   /** Remembers a policy for a later rollback, unless a command has been applied to it only in part. */
   recordPolicy(number: number): void {
     const promised = [...this.guests.values()].filter(({ isUnpromised }) => !isUnpromised);
-    this.policies.push({ number, promises: new Map(promised.map((guest) => [guest, guest.terms])) });
+    const promises = new Map(promised.map((guest) => [guest, guest.terms]));
+    this.policies.push({ number, promises, names: new Map(promised.map((guest) => [guest, guest.name])) });
     if (this.busy.size + this.halfDeleted.size > 0) this.policies.length = 0;
   }
 
@@ -296,13 +336,14 @@ export class Model {
   /** Whether a documented limit of the guest's situation is the reason that a refusal gives. */
   explainsRefusal(name: string, text: string): boolean {
     if (this.withoutBackups !== undefined && /mount the backup storage/.test(text)) return true;
+    if (this.isPreviousRelease && /already exists|earlier guest/.test(text)) return true;
     const guest = this.guests.get(name);
     if (guest === undefined) return false;
     const { host, isRunning, isBuilt, hasLostHome, isUnproven, snapshotHost } = guest;
     return [
       // A guest that waits for a host could start at any moment.
       this.shouldRun(guest) && !isRunning && /berth explain/,
-      isBuilt && host === undefined && /has not run in this fleet yet/,
+      isBuilt && host === undefined && /has not run in this fleet yet|has no definition yet/,
       // A rollback may have given it a disk, which is not attached during a hold.
       this.held.has(name) && /only at its next start/,
       hasLostHome && /start the guest once/,

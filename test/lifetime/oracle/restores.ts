@@ -9,9 +9,17 @@ export function restorable(model: Model, name: string, isCopy: boolean): Backup[
   const present = model.guests.get(name);
   const own = model.backups.filter(({ guest }) => guest === present);
   if (present !== undefined && (own.length > 0 || !isCopy)) return own;
-  const named = model.backups.filter(({ guestName }) => guestName === name);
-  const last = named.at(-1)?.guest;
-  return last && model.isPresent(last) && !isCopy ? [] : named.filter(({ guest }) => guest === last);
+  const named = model.backups.filter(({ guest }) => guest.names.has(name));
+  const last = named.findLast(({ guest }) => !model.isPresent(guest)) ?? (isCopy ? named.at(-1) : undefined);
+  return named.filter(({ guest }) => guest === last?.guest);
+}
+
+/** A name of a guest that no backup states is known only from its record, which a former guest may no longer have. */
+export function areNamesKnown(model: Model, name: string): boolean {
+  const isStated = (guest: Guest) => model.backups.some((each) => each.guest === guest && each.guestName === name);
+  return model.backups.every(
+    ({ guest }) => !guest.names.has(name) || isStated(guest) || (guest.name === name && !guest.isForgotten),
+  );
 }
 
 /** The model follows a restore in place only if each disk of the backup is still at its target. */
@@ -29,6 +37,7 @@ export function applyRestore(model: Model, backup: Backup, name: string, isCopy:
     Object.assign(disk, { writes, files: [], isBorrowed: false, copiedFrom: undefined });
   }
   guest.snapshots.clear();
+  model.change(name, { buildsDisk: false });
   guest.host ??= host;
   model.restores++;
   return Object.assign(guest, { firmware: backup.firmware, mayRestart: true, hasLostHome: false, isUnproven: false });
@@ -43,12 +52,10 @@ function addCopy(model: Model, { terms }: Backup, name: string): Guest {
 function bringBack(model: Model, backup: Backup, name: string): Guest {
   const { guest, terms } = backup;
   if (model.isPresent(guest)) return addCopy(model, backup, name);
-  const hasKeptDisks = model.deleted.get(guest.name) === guest;
   const isOwn = ([target, disk]: [string, Disk]) => guest.terms.disks.get(target) === disk && !disk.isBorrowed;
   // An earlier policy names disks that the guest had given away, and the model cannot say what it would do with them.
   if (![...terms.disks].every(isOwn)) model.policies.length = 0;
   const disks = new Map([...terms.disks].map((entry) => [entry[0], isOwn(entry) ? entry[1] : emptyDisk()]));
-  if (hasKeptDisks) model.deleted.delete(guest.name);
   model.enter(guest, name);
   delete guest.host;
   delete guest.snapshotHost;

@@ -3,6 +3,7 @@ import type { Model } from "../oracle/model.ts";
 import { backupSteps } from "./backup-steps.ts";
 import { diskSteps } from "./disk-steps.ts";
 import { faultSteps } from "./fault-steps.ts";
+import { formerGuestSteps } from "./former-guest-steps.ts";
 import { guestSteps } from "./guest-steps.ts";
 import { maintenanceSteps } from "./maintenance-steps.ts";
 import { manualSteps } from "./manual-steps.ts";
@@ -26,6 +27,7 @@ export const stepKinds = [
   renameSteps,
   backupSteps,
   restoreSteps,
+  formerGuestSteps,
   policySteps,
   questionSteps,
 ].flat();

@@ -155,6 +155,7 @@ export const diskSteps: readonly StepKind[] = [
     job: ({ guest, pool }) => ({ kind: "set", guest, pool }),
     effect(at) {
       const moved = [...termsOf(at).disks].filter(([target]) => at.plan.includes(`disk ${target} moves`));
+      at.model.change(at.guest, { buildsDisk: false });
       for (const [target, disk] of moved) {
         at.model.spareDisks.push({ ...disk });
         Object.assign(disk, { files: [], copiedFrom: undefined });

@@ -2,14 +2,13 @@
 import { existsSync, readFileSync } from "node:fs";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { templateWrite } from "../oracle/disks.ts";
-import type { Model } from "../oracle/model.ts";
+import type { Guest, Model } from "../oracle/model.ts";
 import { runOf } from "../oracle/processes.ts";
 import { templateImage } from "../site/share.ts";
 import { hasPlaceForDisks, isFree, isHeld, isPromised, runs, type Situation, type StepKind } from "./step.ts";
 
 const [image, keyFile] = [templateImage, `${nasPath}/key.pub`];
 const isUnmanaged = (model: Model, name: string) => model.guests.get(name)?.isUnpromised === true;
-const keptDisks = /already exists|earlier guest/;
 
 function newGuest(options: string, weight: number, diskMib = 4): StepKind {
   return {
@@ -20,15 +19,15 @@ function newGuest(options: string, weight: number, diskMib = 4): StepKind {
     hasDryRun: true,
     isOffered: (model) => model.hasShare || options.includes("--pool"),
     isSensible: ({ model, guest, pool }) => isFree(model, guest) && (!pool || model.pools.has(pool)),
-    mayRefuse: diskMib < 4 ? /./ : keptDisks,
+    ...(diskMib < 4 && { mayRefuse: /./ }),
     more: () => `--image ${image} --ssh-key ${keyFile} --memory 64M --cpus 1 --bridge br0 --push`,
     job({ guest: name, hostClass, pool }) {
       const login = { user: "berth", keys: existsSync(keyFile) ? [readFileSync(keyFile, "utf8")] : [] };
       return { kind: "new", definition: { name, hostClass, pool, image, cpus: 1, memoryMib: 64, diskMib, ...login } };
     },
-    effect({ model, guest, hostClass }) {
+    effect({ model, guest, hostClass, pool }) {
       const disks = new Map([["vda", { writes: new Set([templateWrite]), files: [] }]]);
-      model.add(guest, { hostClass, disks }).isBuilt = true;
+      model.add(guest, { hostClass, disks, buildsDisk: pool === undefined }).isBuilt = true;
     },
   };
 }
@@ -42,17 +41,25 @@ function cloneGuest(options: string, weight: number): StepKind {
     hasDryRun: true,
     applies: (at) => isPromised(at) && (at.pool !== undefined || hasPlaceForDisks(at)),
     isSensible: ({ model, clone, pool }) => isFree(model, clone) && (!pool || model.pools.has(pool)),
-    mayRefuse: keptDisks,
     job: ({ guest, clone, pool }) => ({ kind: "clone", guest, name: clone, host_class: "any", down: isDown, pool }),
     effect({ model, guest, clone }) {
       const { terms, firmware } = model.guest(guest);
       const disks = new Map([...terms.disks].map(([target, { writes }]) => [target, { writes, files: [] }]));
-      model.add(clone, { ...terms, hostClass: "any", isDown, disks }).firmware = firmware && {
+      model.add(clone, { ...terms, hostClass: "any", isDown, disks, buildsDisk: false }).firmware = firmware && {
         ...firmware,
         tpm: new Set(),
       };
     },
   };
+}
+
+export function deleteDisks(model: Model, guest: Guest): void {
+  model.kept.delete(guest);
+  for (const disk of guest.terms.disks.values()) {
+    // The overlays on a borrowed image are Berth's.
+    for (const file of disk.isBorrowed ? disk.files.slice(0, -1) : disk.files) model.deletable.add(file);
+    if (disk.isBorrowed && disk.files.length === 1) model.spareDisks.push(disk);
+  }
 }
 
 function deleteGuest(disks: boolean, weight: number): StepKind {
@@ -77,12 +84,10 @@ function deleteGuest(disks: boolean, weight: number): StepKind {
       if (guest === undefined) return;
       // A rollback brings a stopped guest back stopped, if it has ever run.
       Object.assign(guest, { isRunning: false, isStopped: guest.isStopped && guest.host !== undefined });
-      if (!disks) return void model.deleted.set(name, guest);
-      for (const disk of guest.terms.disks.values()) {
-        // The overlays on a borrowed image are Berth's.
-        for (const file of disk.isBorrowed ? disk.files.slice(0, -1) : disk.files) model.deletable.add(file);
-        if (disk.isBorrowed && disk.files.length === 1) model.spareDisks.push(disk);
-      }
+      guest.isForgotten ||= model.fault !== undefined;
+      if (disks) return deleteDisks(model, guest);
+      model.deleted.set(name, guest);
+      model.kept.add(guest);
     },
   };
 }

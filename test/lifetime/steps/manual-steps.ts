@@ -32,7 +32,7 @@ function variablesPath(at: Context): string {
   const pathOf = (name: string) => `/var/lib/libvirt/qemu/nvram/${name}_VARS.fd`;
   const mayBeTaken =
     model.hypervisors.some((host) => existsSync(site.host(host).root + pathOf(guest))) ||
-    [...model.guests.values(), ...model.deleted.values()].some(({ firmware, isRunning }) => firmware && !isRunning);
+    [...model.guests.values(), ...model.kept].some(({ firmware, isRunning }) => firmware && !isRunning);
   return pathOf(mayBeTaken ? unusedName(at, guest) : guest);
 }
 

@@ -29,7 +29,8 @@ function wipe({ site, model }: Context, host: string): void {
     model.replicaFault = { kind: "unrepaired", ...((model.replicaFault?.host ?? host) === host && { host }) };
   model.drained.delete(host);
   for (const [name, holders] of model.recordHolders) if (!model.guests.has(name)) holders.delete(host);
-  for (const guest of [...model.guests.values(), ...model.deleted.values()]) guest.hasLostHome ||= guest.host === host;
+  for (const guest of model.formerGuests()) guest.isForgotten = true;
+  for (const guest of [...model.guests.values(), ...model.kept]) guest.hasLostHome ||= guest.host === host;
 }
 
 async function reinstall(at: Context, host: string, isMember: boolean): Promise<void> {
@@ -158,7 +159,7 @@ export const membershipSteps: readonly StepKind[] = [
       await restore(at, at.terminal);
       await resetQuorum(at);
       for (const host of others(at)) await restore(at, host);
-      for (const guest of [...at.model.guests.values(), ...at.model.deleted.values()]) guest.isUnproven = true;
+      for (const guest of [...at.model.guests.values(), ...at.model.kept]) guest.isUnproven = true;
     },
   },
   {

@@ -2,7 +2,8 @@
 import { execFileSync } from "node:child_process";
 import { globSync, writeFileSync } from "node:fs";
 import type { Exit } from "../../support/fleet/client.ts";
-import type { Model, Policy, Terms } from "../oracle/model.ts";
+import type { Model, Policy } from "../oracle/model.ts";
+import { canReturnTo, returnTo } from "../oracle/rollbacks.ts";
 import { type Context, isPromised, type StepKind } from "./step.ts";
 
 const setting = (guest: string, attribute: string, value: string) =>
@@ -31,30 +32,6 @@ function editState(state: "down" | "create", weight: number): StepKind {
   };
 }
 
-const disksOf = (terms: Iterable<Terms>) => new Set([...terms].flatMap(({ disks }) => [...disks.values()]));
-
-/** A rollback brings no deleted disk back, and the model follows a guest without a promise only while it runs. */
-function canReturnTo({ promises }: Policy, model: Model): boolean {
-  const dropped = [...model.guests.values()].filter((guest) => !promises.has(guest));
-  return (
-    model.busy.size + model.halfDeleted.size === 0 &&
-    [...promises.keys()].every((guest) => (model.guests.get(guest.name) ?? model.deleted.get(guest.name)) === guest) &&
-    [...disksOf(promises.values())].every(({ files }) => files.every((file) => model.images.has(file))) &&
-    dropped.every((guest) => guest.isRunning && !guest.mayRestart && model.isCalm && !model.held.has(guest.name))
-  );
-}
-
-function returnTo({ promises }: Policy, model: Model): void {
-  const attached = () => disksOf([...model.guests.values()].map(({ terms }) => terms));
-  const known = new Set(model.spareDisks.splice(0)).union(attached());
-  for (const [guest, terms] of promises) {
-    model.guests.set(guest.name, Object.assign(guest, { terms }));
-    model.deleted.delete(guest.name);
-  }
-  for (const guest of model.guests.values()) guest.isUnpromised = !promises.has(guest);
-  model.spareDisks.push(...known.difference(attached()));
-}
-
 /** @param candidates the oldest one that the model can follow is chosen */
 function rollback(which: string, candidates: (model: Model) => readonly Policy[]): StepKind {
   const chosen = (model: Model) => candidates(model).find((policy) => canReturnTo(policy, model));
@@ -74,8 +51,9 @@ function rollback(which: string, candidates: (model: Model) => readonly Policy[]
 
 function withOldFiles(model: Model): Policy | undefined {
   const now = model.policies.at(-1)?.promises;
-  const differs = ({ promises }: Policy) =>
-    promises.size !== now?.size || [...promises].some(([guest, terms]) => now.get(guest) !== terms);
+  const differs = ({ promises, names }: Policy) =>
+    promises.size !== now?.size ||
+    [...promises].some(([guest, terms]) => now.get(guest) !== terms || names.get(guest) !== guest.name);
   return model.policies.findLast(
     (policy) => policy.files !== undefined && differs(policy) && canReturnTo(policy, model),
   );

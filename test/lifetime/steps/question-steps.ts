@@ -76,7 +76,8 @@ export const questionSteps: readonly StepKind[] = [
       const name = openQuestions.get(model)?.asked.guest;
       return name !== undefined && model.isCalm && !model.withoutBackups && !model.guests.get(name)?.isUnpromised;
     },
-    mayRefuse: /./,
+    // A command that has ended with its host has no output.
+    mayRefuse: /^/,
     procedure: answer,
   },
 ];

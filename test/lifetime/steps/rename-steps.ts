@@ -2,7 +2,7 @@
 import { until } from "../../support/until.ts";
 import { undefineOutdated } from "./manual-steps.ts";
 import { editPolicy } from "./policy-steps.ts";
-import { type Context, isFree, isPromised, onShare, type Situation, type StepKind } from "./step.ts";
+import { type Context, hasIds, isFree, isHeld, isPromised, onShare, type Situation, type StepKind } from "./step.ts";
 
 /** libvirt 9 renames no domain that has snapshots. */
 function canRenameManually(at: Situation): boolean {
@@ -32,6 +32,23 @@ async function renameManually(at: Context) {
 }
 
 export const renameSteps: readonly StepKind[] = [
+  {
+    line: "rename {guest} {clone}",
+    handlesData: true,
+    weight: 15,
+    hasDryRun: true,
+    isOffered: hasIds,
+    applies: (at) => isPromised(at) && !at.model.halfDeleted.has(at.clone),
+    isSensible(at) {
+      const { isRunning, isStopped, terms } = at.model.guest(at.guest);
+      return !isRunning && (isStopped === true || terms.isDown) && !isHeld(at) && isFree(at.model, at.clone);
+    },
+    job: ({ guest, clone }) => ({ kind: "rename", guest, name: clone }),
+    effect({ model, guest, clone }) {
+      const renamed = model.rename(guest, clone);
+      renamed.isStopped = !renamed.terms.isDown;
+    },
+  },
   {
     line: "rename-manually {guest} {clone}",
     uses: ["stop", "policy edit", "start"],

@@ -4,10 +4,11 @@ import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { until } from "../../support/until.ts";
 import { describe } from "../oracle/backups.ts";
 import { type Backup, filesOf } from "../oracle/model.ts";
-import { applyRestore, fitsInPlace, restorable } from "../oracle/restores.ts";
+import { applyRestore, areNamesKnown, fitsInPlace, restorable } from "../oracle/restores.ts";
 import { allArePromised } from "./maintenance-steps.ts";
 import {
   type Context,
+  hasIds,
   hasPlaceForDisks,
   isFile,
   isFree,
@@ -23,9 +24,15 @@ interface Form {
   /** Chooses the backup before the last one, by this option. */
   readonly earlierBy?: "backup" | "at";
   readonly intoPool?: true;
+  /** Chooses the oldest former guest of the name. */
+  readonly byId?: true;
 }
 
-function expectedBackup({ model, guest }: Situation, { isCopy, earlierBy }: Form): Backup | undefined {
+function expectedBackup({ model, guest }: Situation, { isCopy, earlierBy, byId }: Form): Backup | undefined {
+  if (byId) {
+    const former = model.formerGuests().find(({ name, id }) => name === guest && id !== undefined);
+    return model.backups.findLast((backup) => backup.guest === former);
+  }
   return restorable(model, guest, isCopy === true).at(earlierBy ? -2 : -1);
 }
 
@@ -55,7 +62,8 @@ function followRestore(at: Context, isCopy = false): void {
 function isPredictable(at: Situation, form: Form): boolean {
   const { model } = at;
   const [backup, name] = [expectedBackup(at, form), form.isCopy ? at.clone : at.guest];
-  if (!model.hasBackups || !hasPlaceForDisks(at) || (form.earlierBy && !backup)) return false;
+  if (!model.hasBackups || !hasPlaceForDisks(at) || ((form.earlierBy || form.byId) && !backup)) return false;
+  if (!areNamesKnown(model, at.guest) || (form.byId && !isFree(model, name))) return false;
   if (model.guests.get(at.guest)?.isUnpromised || model.halfDeleted.has(at.guest)) return false;
   if (backup && (model.busy.has(backup.guest.name) || (backup.guest.isUnpromised && model.isPresent(backup.guest))))
     return false;
@@ -64,23 +72,31 @@ function isPredictable(at: Situation, form: Form): boolean {
 
 const timeOf = (backup: Backup | undefined) => new Date(backup?.createdMs ?? 0).toISOString();
 
+function topicOf({ byId, earlierBy, isCopy, intoPool }: Form): string {
+  if (byId) return "former guests";
+  if (earlierBy) return "earlier backups";
+  return isCopy ? "restore --as" : intoPool ? "set --pool" : "basic";
+}
+
 function restore(options: string, weight: number, form: Form = {}): StepKind {
-  const { isCopy, earlierBy, intoPool } = form;
+  const { isCopy, earlierBy, intoPool, byId } = form;
   const choice = (at: Situation) => {
     const backup = expectedBackup(at, form);
+    if (byId) return { id: backup?.guest.id };
     return earlierBy && { [earlierBy]: earlierBy === "at" ? timeOf(backup) : backup?.name };
   };
   return {
     line: `restore {guest} --yes${options}`,
-    topic: earlierBy ? "earlier backups" : isCopy ? "restore --as" : intoPool ? "set --pool" : "basic",
+    topic: topicOf(form),
+    ...(byId && { isOffered: hasIds }),
     handlesData: true,
     weight,
     hasDryRun: true,
     applies: (at) => isPredictable(at, form),
     isSensible: (at) => !isHeld(at) && (!intoPool || at.model.pools.has(at.pool)),
     mustRefuse: (at) => expectedBackup(at, form) === undefined,
-    // The retention may delete the chosen backup at any moment.
-    ...(earlierBy && { mayRefuse: /has no such backup/ }),
+    // The retention may delete an earlier backup at any moment, and a UUID may come from a name that was used again.
+    mayRefuse: earlierBy ? /has no such backup|has the UUID of that/ : /has the UUID of that/,
     more: (at) => [...Object.values(choice(at) ?? {}), ...keyOption(at)].join(" "),
     job: (at) => ({
       kind: "restore",
@@ -167,6 +183,8 @@ export const restoreSteps: readonly StepKind[] = [
   restore(" --backup (the one before the last)", 5, { earlierBy: "backup" }),
   restore(" --at (the time of the one before the last)", 5, { earlierBy: "at" }),
   restore(" --as {clone}", 5, { isCopy: true }),
+  restore(" --id (the oldest former guest)", 4, { byId: true }),
+  restore(" --as {clone} --id (the oldest former guest)", 4, { byId: true, isCopy: true }),
   {
     line: "restore --all --yes",
     topic: "restore --all",

@@ -126,6 +126,7 @@ export function mustRefuse(step: Step, model: Model): boolean {
 }
 
 export const onShare = (model: Model) => model.hasShare;
+export const hasIds = (model: Model) => !model.isPreviousRelease;
 export const isFile = (image: string) => image.startsWith(nasPath);
 export const isFree = (model: Model, name: string) =>
   ![model.guests, model.halfDeleted, model.held].some((set) => set.has(name));
