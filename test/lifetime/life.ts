@@ -127,6 +127,9 @@ export class Life {
       for (const name of [job.guest, ...job.guests]) model.busy.add(name);
       return { outcome: "waits", output, plan };
     }
+    const guest = model.guests.get(job?.guest ?? "");
+    if (job?.state === "done" && exit === undefined && model.isCalm && guest && !model.shouldRun(guest))
+      this.#report("stuck", `the job is done and ${guest.name} is to stay off, but the command does not return`);
     if (job ? job.state !== "done" : (exit?.code ?? 0) !== 0) return { outcome: "refused", output, plan };
     apply();
     return { outcome: "done", output, plan };

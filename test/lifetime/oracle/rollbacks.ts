@@ -21,8 +21,13 @@ function canReturn(model: Model, guest: Guest, name: string, terms: Terms): bool
   // A guest that runs would keep its later name until it is stopped.
   if (model.isPresent(guest)) return !guest.isRunning && !guest.hasLostHome && hasItsDisks(model, guest, terms);
   if (model.kept.has(guest)) return guest.id !== undefined && !guest.isForgotten && hasItsDisks(model, guest, terms);
-  const isPathTaken = [...model.images.keys()].some((path) => new RegExp(`/${name}(-\\w{8})?\\.qcow2$`).test(path));
-  return terms.buildsDisk === true && terms.disks.size === 1 && guest.names.size === 1 && !isPathTaken;
+  return terms.buildsDisk === true && terms.disks.size === 1 && guest.name === name && hasLostBuiltDisk(model, guest);
+}
+
+/** A built disk that the guest has left may still exist, and a new guest rightly stays off rather than start on it. */
+function hasLostBuiltDisk(model: Model, { terms }: Guest): boolean {
+  const { files = [], copiedFrom } = terms.disks.get("vda") ?? {};
+  return terms.buildsDisk === true && !copiedFrom && files.length > 0 && !files.some((file) => model.images.has(file));
 }
 
 /** A rollback brings no deleted disk back, and takes none from another guest. */
