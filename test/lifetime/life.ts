@@ -3,10 +3,11 @@ import { appendFileSync } from "node:fs";
 import type { JobItem } from "@berth/agent/status/items/job-items";
 import type { Exit } from "../support/fleet/client.ts";
 import { until } from "../support/until.ts";
-import { imageAt } from "./oracle/disks.ts";
+import { imageAt, isOfFirmware } from "./oracle/disks.ts";
 import type { Model } from "./oracle/model.ts";
 import { Oracle, type Report } from "./oracle/oracle.ts";
 import { overlaps, runOf } from "./oracle/processes.ts";
+import { OwnershipRules } from "./ownership-rules.ts";
 import { send } from "./site/send.ts";
 import type { Site } from "./site/site.ts";
 import {
@@ -17,7 +18,7 @@ import {
   followRemedies,
   giveUpSnapshots,
 } from "./status-rules.ts";
-import { type Context, isSensible, type Step, situationOf, stepText } from "./steps/step.ts";
+import { type Context, isSensible, mustRefuse, type Step, situationOf, stepText } from "./steps/step.ts";
 
 export type Outcome = "done" | "refused" | "waits";
 
@@ -32,6 +33,7 @@ export class Life {
   readonly #model: Model;
   readonly #report: Report;
   readonly #oracle: Oracle;
+  readonly #ownership: OwnershipRules;
   readonly #goals = new Map<string, () => boolean | Promise<boolean>>();
   /** What each open job does to the model when it ends. */
   readonly #openJobs = new Map<string, (isDone: boolean) => void>();
@@ -44,6 +46,7 @@ export class Life {
     this.#model = model;
     this.#report = report;
     this.#oracle = new Oracle(model, site.equipment, report);
+    this.#ownership = new OwnershipRules(site, model, report);
     const { equipment } = site;
     site.log = (text) => appendFileSync(`${equipment.folder}/commands.log`, `${new Date().toISOString()} ${text}\n`);
     equipment.onWatchdog?.((host) => {
@@ -72,7 +75,7 @@ export class Life {
     site.log(`=== ${stepText(step)}`);
     const [policy, hadJobs] = [await site.policyNumber(step.terminal), this.#openJobs.size > 0];
     const began = new Date();
-    const mustSucceed = model.isCalm && isSensible(step, model);
+    const mustSucceed = model.isCalm && isSensible(step, model) && !mustRefuse(step, model);
     const endMs = performance.now() + refusalMs * site.equipment.slowness;
     const attempt = async () => {
       const result = await this.#attempt(step);
@@ -89,6 +92,7 @@ export class Life {
     await this.#eventually("the fleet settles", () => this.#awaited());
     await this.#oracle.checkGuests(site.processes());
     const { created, deleted } = await this.#oracle.checkFiles(site.processes());
+    await this.#ownership.check(step.terminal);
     await checkFindings(site, model, this.#report);
     await checkEvents(site, model, began, this.#report);
     const number = await site.policyNumber(step.terminal);
@@ -106,13 +110,14 @@ export class Life {
     const plan = dryRun?.output ?? "";
     if (dryRun && dryRun.code !== 0) return { outcome: "refused", output: plan, plan, isSent: false };
     const expect: Context["expect"] = (what, holds) => this.#goals.set(what, holds);
-    const context: Context = { ...situationOf(step, model), site, plan, expect };
-    const apply = () => step.kind.effect?.(context);
+    const context: Context = { ...situationOf(step, model), site, plan, expect, report: this.#report };
+    if (dryRun) step.kind.checkPlan?.(context);
     const { exit, job } = step.kind.job
       ? await this.#runJob(step)
       : { exit: await (step.kind.procedure?.(context) ?? send(site, step, model, false)), job: undefined };
     const output = `${exit?.output ?? ""}${job?.error?.message ?? ""}`;
-    if (exit?.code === "crashed" || exit?.code === 500) this.#report("crash", output);
+    const apply = () => step.kind.effect?.({ ...context, plan: plan || output });
+    if (exit) this.#checkCrash(exit);
     if (job !== undefined && isOpen(job)) {
       this.#openJobs.set(job.id, (isDone) => {
         if (isDone) apply();
@@ -122,6 +127,9 @@ export class Life {
       for (const name of [job.guest, ...job.guests]) model.busy.add(name);
       return { outcome: "waits", output, plan };
     }
+    const guest = model.guests.get(job?.guest ?? "");
+    if (job?.state === "done" && exit === undefined && model.isCalm && guest && !model.shouldRun(guest))
+      this.#report("stuck", `the job is done and ${guest.name} is to stay off, but the command does not return`);
     if (job ? job.state !== "done" : (exit?.code ?? 0) !== 0) return { outcome: "refused", output, plan };
     apply();
     return { outcome: "done", output, plan };
@@ -131,10 +139,15 @@ export class Life {
     const state = async () =>
       [await this.#site.policyNumber(step.terminal), ...(await this.#site.equipment.list()).keys()].join(" ");
     const [before, exit, after] = [await state(), await send(this.#site, step, this.#model, true), await state()];
-    if (exit.code === "crashed" || exit.code === 500) this.#report("crash", exit.output);
+    this.#checkCrash(exit);
     if (before !== after && this.#openJobs.size === 0)
       this.#report("dry run", `it has changed "${before}" to "${after}"`);
     return exit;
+  }
+
+  /** The API has the status 500 for a storage that fails too. */
+  #checkCrash({ code, output }: Exit): void {
+    if (code === "crashed" || (code === 500 && !this.#model.explainsRefusal("", output))) this.#report("crash", output);
   }
 
   /** The operator walks away from a job that waits. A calm fleet must finish it. */
@@ -162,7 +175,7 @@ export class Life {
     // The name of a volume contains the id of its job, which a dry run does not have yet.
     const images = (paths: readonly string[] | null) =>
       (paths ?? [])
-        .filter((path) => !path.endsWith(".owner"))
+        .filter((path) => !path.endsWith(".owner") && !isOfFirmware(path))
         .map(imageAt)
         .map((path) => path.replace(/-[\da-f]{8}\b/, ""))
         .sort()
@@ -243,6 +256,7 @@ export class Life {
     await this.#eventually("the fleet settles", () => this.#awaited());
     await this.#oracle.checkGuests(this.#site.processes());
     await this.#oracle.checkFiles(this.#site.processes());
+    await this.#ownership.check("h1");
   }
 
   [Symbol.dispose](): void {

@@ -1,5 +1,6 @@
 /** What an operator may expect of a fleet after its commands and failures so far. */
 import type { Image } from "./disks.ts";
+import type { Firmware } from "./firmware.ts";
 
 export const guestNames = ["ant", "bee", "cow"];
 export const hostNames = ["h1", "h2", "h3"];
@@ -22,6 +23,8 @@ export interface Disk {
   files: readonly string[];
   /** The guest was given an existing image, and has not run with it yet. */
   isBorrowed?: boolean;
+  /** The image that it has left by `virsh blockcopy`, and that policy still names. */
+  copiedFrom?: string | undefined;
 }
 
 /** What policy states of a guest, and so what a rollback restores. */
@@ -31,15 +34,23 @@ export interface Terms {
   readonly cpus: number;
   readonly disks: ReadonlyMap<string, Disk>;
   readonly devices: readonly ("cdrom" | "bridge")[];
+  /** The promise names no file for vda, so Berth builds that disk from the template whenever it is missing. */
+  readonly buildsDisk?: boolean;
 }
 
 /** The object is the guest's identity. A later guest of the same name is another object. */
 export interface Guest {
-  readonly name: string;
+  name: string;
+  /** Every name that it has had. */
+  readonly names: Set<string>;
+  /** The id that Berth has shown for it. */
+  id?: string;
+  /** It was deleted, and some host may lack its record. */
+  isForgotten?: boolean;
   terms: Terms;
   readonly snapshots: Map<string, ReadonlyMap<Disk, ReadonlySet<number>>>;
-  /** The writes that its last backup has. */
-  backup?: ReadonlyMap<Disk, ReadonlySet<number>>;
+  /** The writes in its UEFI variables and its TPM, if it has those. */
+  firmware?: Firmware | undefined;
   /** The host on which it last ran. */
   host?: string;
   isRunning: boolean;
@@ -58,11 +69,35 @@ export interface Guest {
   hasLostHome?: boolean;
   /** The host that took a snapshot before the first run, with the warning that the guest must first start there. */
   snapshotHost?: string;
-  /** Taking a snapshot can remove detached disks from its definition, and returning to one restores an older one. */
-  hasHadSnapshot?: boolean;
+  /** A snapshot or `virsh domrename` has left a definition that policy may have to correct. */
+  hasDrifted?: boolean;
   /** A command or a documented rule allows its present run to end, or to migrate. */
   mayRestart?: boolean;
   mayMove?: boolean;
+}
+
+export interface Backup {
+  readonly name: string;
+  readonly folder: string;
+  readonly guest: Guest;
+  /** The guest's name, host, promise and state at the time of the backup. */
+  readonly guestName: string;
+  readonly host: string;
+  readonly terms: Terms;
+  readonly disks: ReadonlyMap<string, Disk>;
+  readonly firmware: Firmware | undefined;
+  readonly isStopped: boolean;
+  createdMs: number;
+  /** It is older than the retention period. */
+  isAged?: boolean;
+}
+
+export interface Policy {
+  readonly number: number;
+  readonly promises: ReadonlyMap<Guest, Terms>;
+  readonly names: ReadonlyMap<Guest, string>;
+  /** The directory with the operator's copy of its files. */
+  files?: string;
 }
 
 export interface HostFault {
@@ -83,7 +118,9 @@ export interface ReplicaFault {
 export class Model {
   readonly layout: Layout;
   readonly guests = new Map<string, Guest>();
-  /** The deleted guests whose disks were kept. */
+  /** The deleted guests whose disks were kept, with the oldest first. */
+  readonly kept = new Set<Guest>();
+  /** Those of them that are the last guest of their name. */
   readonly deleted = new Map<string, Guest>();
   /** The names that were deleted while a host was away, so that the command must be repeated. */
   readonly halfDeleted = new Set<string>();
@@ -101,8 +138,15 @@ export class Model {
   /** Guests, hosts and `fleet`. */
   readonly held = new Set<string>();
   /** The file with each host's newest valid backup. */
-  readonly backups = new Map<string, string>();
-  readonly policies: { readonly number: number; readonly promises: ReadonlyMap<Guest, Terms> }[] = [];
+  readonly hostBackups = new Map<string, string>();
+  /** The guests' backups that are on the storage, with the newest last. */
+  backups: Backup[] = [];
+  readonly policies: Policy[] = [];
+  /** A write that was not acknowledged may or may not reach its disk. */
+  readonly unacknowledged = new Set<number>();
+  /** The host that has not mounted the backup storage. */
+  withoutBackups: string | undefined;
+  recoveryKeyFile = "";
   fault: HostFault | undefined;
   share: "slow" | "full" | undefined;
   replicaFault: ReplicaFault | undefined;
@@ -110,10 +154,14 @@ export class Model {
   fullGroups: string | undefined;
   /** What the storage had at the last check. */
   images: ReadonlyMap<string, Image> = new Map();
+  /** @until 0.7.0: release 0.5.0 pins no guest by default, and has no commands for guests' ids. */
+  isPreviousRelease = false;
   isShutDown = false;
   hasOneVoter = false;
   hasBackups = false;
   growths = 0;
+  /** How often a guest has got its disks from a backup. */
+  restores = 0;
 
   constructor(layout: Layout) {
     this.layout = layout;
@@ -168,13 +216,60 @@ export class Model {
   }
 
   add(name: string, terms: Pick<Terms, "disks"> & Partial<Terms>): Guest {
-    if (this.guests.has(name)) throw new Error(`the command has succeeded, but the name ${name} is in use`);
     const defaults = { hostClass: "any", isDown: false, cpus: 1, devices: [] };
-    this.guests.set(name, { name, terms: { ...defaults, ...terms }, snapshots: new Map(), isRunning: false });
-    this.guest(name).followsLostRecord = this.recordHolders.get(name)?.size === 0;
-    this.deleted.delete(name);
+    return this.enter(
+      { name, names: new Set(), terms: { ...defaults, ...terms }, snapshots: new Map(), isRunning: false },
+      name,
+    );
+  }
+
+  /** Gives a free name to a new, restored or renamed guest. */
+  enter(guest: Guest, name: string): Guest {
+    if (this.guests.has(name)) throw new Error(`the command has succeeded, but the name ${name} is in use`);
+    this.guests.set(name, Object.assign(guest, { name, followsLostRecord: this.recordHolders.get(name)?.size === 0 }));
+    this.#claim(guest);
     this.halfDeleted.delete(name);
-    return this.guest(name);
+    return guest;
+  }
+
+  /** Gives a guest the name that an earlier policy has for it. */
+  reinstate(guest: Guest, name: string): void {
+    if (this.isPresent(guest)) this.guests.delete(guest.name);
+    // A stop belongs to the name, and ends when another guest gets that.
+    if (name !== guest.name) guest.isStopped = false;
+    this.guests.set(name, Object.assign(guest, { name }));
+    this.#claim(guest);
+  }
+
+  #claim(guest: Guest): void {
+    const earlier = this.deleted.get(guest.name);
+    if (earlier !== undefined && earlier !== guest) earlier.isStopped = false;
+    for (const [name, each] of this.deleted) if (each === earlier || each === guest) this.deleted.delete(name);
+    this.kept.delete(guest);
+    guest.names.add(guest.name);
+    guest.isForgotten = false;
+  }
+
+  /** Returns the guests that were deleted, and whose disks or backups remain. */
+  formerGuests(): Guest[] {
+    return [...new Set([...this.backups.map(({ guest }) => guest), ...this.kept])].filter(
+      (guest) => !this.isPresent(guest),
+    );
+  }
+
+  rename(from: string, to: string): Guest {
+    const guest = this.enter(this.guest(from), to);
+    this.guests.delete(from);
+    return guest;
+  }
+
+  isPresent(guest: Guest): boolean {
+    return this.guests.get(guest.name) === guest;
+  }
+
+  /** The last backup of each guest stays for good, whether that guest is present or not. */
+  mayExpire(backup: Backup): boolean {
+    return backup.isAged === true && backup !== this.backups.findLast(({ guest }) => guest === backup.guest);
   }
 
   change(name: string, terms: Partial<Terms>): void {
@@ -185,7 +280,8 @@ export class Model {
   /** Remembers a policy for a later rollback, unless a command has been applied to it only in part. */
   recordPolicy(number: number): void {
     const promised = [...this.guests.values()].filter(({ isUnpromised }) => !isUnpromised);
-    this.policies.push({ number, promises: new Map(promised.map((guest) => [guest, guest.terms])) });
+    const promises = new Map(promised.map((guest) => [guest, guest.terms]));
+    this.policies.push({ number, promises, names: new Map(promised.map((guest) => [guest, guest.name])) });
     if (this.busy.size + this.halfDeleted.size > 0) this.policies.length = 0;
   }
 
@@ -239,13 +335,15 @@ export class Model {
 
   /** Whether a documented limit of the guest's situation is the reason that a refusal gives. */
   explainsRefusal(name: string, text: string): boolean {
+    if (this.withoutBackups !== undefined && /mount the backup storage/.test(text)) return true;
+    if (this.isPreviousRelease && /already exists|earlier guest/.test(text)) return true;
     const guest = this.guests.get(name);
     if (guest === undefined) return false;
     const { host, isRunning, isBuilt, hasLostHome, isUnproven, snapshotHost } = guest;
     return [
       // A guest that waits for a host could start at any moment.
       this.shouldRun(guest) && !isRunning && /berth explain/,
-      isBuilt && host === undefined && /has not run in this fleet yet/,
+      isBuilt && host === undefined && /has not run in this fleet yet|has no definition yet/,
       // A rollback may have given it a disk, which is not attached during a hold.
       this.held.has(name) && /only at its next start/,
       hasLostHome && /start the guest once/,
@@ -268,6 +366,7 @@ export class Model {
       "never run": guests.some(({ host }) => host === undefined),
       slow: this.share === "slow",
       full: this.share === "full",
+      unmounted: this.withoutBackups !== undefined,
       resync: this.replicaFault?.kind === "resync",
       "dead disk": this.replicaFault?.kind === "dead disk",
       unrepaired: this.replicaFault?.kind === "unrepaired",
@@ -279,7 +378,7 @@ export class Model {
 }
 
 const ofFleets = ["dead", "cut off", "drained", "without agent", "stopped", "held", "pinned", "never run"] as const;
-const ofShares = ["slow", "full"] as const;
+const ofShares = ["slow", "full", "unmounted"] as const;
 const ofReplicas = ["resync", "dead disk", "unrepaired", "broken link", "full group"] as const;
 const conditions = [...ofFleets, ...ofShares, ...ofReplicas];
 
