@@ -1,8 +1,9 @@
 /** Failures that last until a later step ends them. At most one host is away, so the fleet keeps its quorum. */
 import type { HostFault, Model } from "../oracle/model.ts";
+import { awaitRecordedFirmware } from "../site/records.ts";
 import { promisedSurvivors } from "../status-rules.ts";
 import { allArePromised } from "./maintenance-steps.ts";
-import { type Context, isPromised, type Situation, type StepKind } from "./step.ts";
+import { type Context, isPromised, onShare, type Situation, type StepKind } from "./step.ts";
 
 export const isAway =
   (kind: HostFault["kind"]) =>
@@ -22,6 +23,7 @@ function hostFault(name: string, kind: HostFault["kind"], strike: (at: Context) 
     },
     isSensible: ({ model, host }) => [...model.guests.values()].some((guest) => (guest.host ?? host) === host),
     async procedure(at) {
+      await awaitRecordedFirmware(at.site, at.model);
       await strike(at);
       at.model.fault = { kind, host: at.host, wasHeld: at.model.isHostHeld };
       const isNoticed = async (observer: string) =>
@@ -57,7 +59,8 @@ function shareState(state: Model["share"]): StepKind {
     line: `share ${state ?? "normal"}`,
     weight: state ? 1.2 : 12,
     ...(!state && { isRecovery: true }),
-    applies: ({ model }) => model.hasShare && !model.share !== !state,
+    isOffered: onShare,
+    applies: ({ model }) => !model.share !== !state,
     isSensible: ({ model }) => !state || model.guests.size > 0,
     async procedure({ site, model }) {
       site.equipment.setShare(state);
@@ -91,6 +94,7 @@ export const faultSteps: readonly StepKind[] = [
   },
   {
     line: "takeover {guest} --from {host} --i-have-fenced {host}",
+    topic: "power-cut",
     weight: 4,
     applies: (at) => isAway("dead")(at) && isPromised(at),
     isSensible: ({ model, guest, host }) => model.guest(guest).host === host,
