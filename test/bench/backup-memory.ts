@@ -48,8 +48,7 @@ function directoryOf({ site }: BackupBench) {
 /** Returns the agent's peak from its start until it has listed all guests' backups and made another one. */
 async function afterRestart(bench: BackupBench, isComplete: (guests: number) => boolean) {
   const { site } = bench;
-  await site.owner.shutDown("agent");
-  await site.owner.start("agent");
+  await site.owner.restart("agent");
   const isListed = async () => isComplete((await site.agent(site.owner).backupList({})).items.length);
   await until("the backups are listed", () => isListed().catch(() => false), patienceMs, 1_000);
   await bench.backUp("small");

@@ -23,6 +23,8 @@ export async function judge(round: Round, fault: Fault): Promise<void> {
     if (job?.state === "failed") await followAdvice(site, trial);
     if (command.isStopped) await site.berth(`start ${guest} --no-wait`);
   });
+  const testOf = ({ trace }: Trial) => `berth-test-${trace.id?.slice(0, 8)}`;
+  await round.eventually((trial) => site.processes.of(testOf(trial)).length > 0 && "the tested backup still runs");
   let policies = await policiesOf(site);
   const refresh = async () => {
     policies = await policiesOf(site);
@@ -30,7 +32,7 @@ export async function judge(round: Round, fault: Fault): Promise<void> {
   const check = async (trial: Trial) => {
     const { state } = await site.locate(trial.guest);
     if (state === "shutoff") return `the guest is off: ${await site.berth(`explain ${trial.guest}`)}`;
-    return mismatch(trial, await observe(site, trial.guest, policies));
+    return mismatch(trial, await observe(site, trial, policies));
   };
   await round.eventually(check, { refresh, withinMs: 30_000 });
   const strays = site.files().filter((file) => !/g\d{3}/.test(file));

@@ -28,10 +28,21 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["test/platform/deploy/ansible.system.test.ts"],
     needs: ["libvirt", "systemd-host", "ansible"],
   },
+  "backup-contents": {
+    description: "the files in a backup through libguestfs, the boot of a backup, and the undoing of a restore",
+    files: [
+      "test/fleet/backups/{files,undo}.system.test.ts",
+      "packages/storage/test/backups/guest-files.system.test.ts",
+    ],
+    needs: ["libvirt", "fuse", "agent-guest", "guestfish"],
+  },
   backups: {
     description: "backups and restores of guests, and the rebuild of a fleet that has lost every machine and disk",
-    files: ["test/fleet/backups/*.system.test.ts", "packages/storage/test/backups/*.system.test.ts"],
-    needs: ["libvirt", "fuse", "virtnbdbackup", "agent-guest", "guestfish"],
+    files: [
+      "test/fleet/backups/{absences,backups,confirmations,identities,increments,lookalikes,restores,storage,worst-day}.system.test.ts",
+      "packages/storage/test/backups/writer.system.test.ts",
+    ],
+    needs: ["libvirt", "fuse", "virtnbdbackup"],
   },
   bench: {
     description: "each part of the benchmark at a tiny size, without judging its times",
@@ -295,6 +306,6 @@ export function requireSuites(names: readonly string[], command: string): void {
 
 export function suiteList(listed: typeof selectors): string {
   return Object.entries(listed)
-    .map(([name, { description }]) => `  ${name.padEnd(14)} ${description}`)
+    .map(([name, { description }]) => `  ${name.padEnd(15)} ${description}`)
     .join("\n");
 }

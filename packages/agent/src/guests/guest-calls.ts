@@ -145,7 +145,14 @@ const task = z.discriminatedUnion("kind", [
     isScheduled: z.boolean().optional(),
     version: z.literal(2).optional(),
   }),
-  z.object({ kind: z.literal("delete-backups"), of: guest, names: z.array(text), id: text.optional() }),
+  /** With `isPlanned`, `names` has the backups that the plan has shown, of which an earlier attempt may have deleted some. */
+  z.object({
+    kind: z.literal("delete-backups"),
+    of: guest,
+    names: z.array(text),
+    id: text.optional(),
+    isPlanned: z.boolean().optional(),
+  }),
   /** Without `of`, it verifies all backups of the fleet. `root` is its folder in another directory. */
   z.object({
     kind: z.literal("verify-backups"),

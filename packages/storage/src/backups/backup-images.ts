@@ -120,7 +120,7 @@ export class BackupImages {
   }
 }
 
-/** The writer's CPU and disk time go to guests and leases first. */
+/** The writer has the lowest priority. It stays in the agent's cgroup, so that it ends with the agent. */
 async function runWriter<Result>(request: WriterRequest, { signal, onProgress }: Progress): Promise<Result> {
   let rest = "";
   let last = "";
@@ -133,8 +133,7 @@ async function runWriter<Result>(request: WriterRequest, { signal, onProgress }:
   };
   const node = [process.execPath, fileURLToPath(new URL(writer, import.meta.url))];
   const options = { input: JSON.stringify(request), env: { NODE_OPTIONS: "" }, timeoutMs: copyTimeoutMs };
-  const background = process.env.BERTH_BACKGROUND?.split(" ") ?? [];
-  await runTool(["nice", "-n", "39", "ionice", "-t", "-c2", "-n7", ...background, ...node], {
+  await runTool(["nice", "-n", "39", "ionice", "-t", "-c2", "-n7", ...node], {
     ...options,
     signal,
     onOutput,

@@ -1,4 +1,5 @@
 /** Deletes backups by an operator's command. One on which another backup is based stays. */
+import { basename } from "node:path";
 import { type Backup, GuestBackups } from "@berth/records/backups/catalog";
 import { backupsNamed, chooseId } from "@berth/records/backups/restore-rules";
 import { backupJobName } from "@berth/records/jobs/job";
@@ -26,7 +27,9 @@ export const deleteBackups = commandRow({
     (await requireBackups(fleet)).directory();
     const { self } = await fleet.snapshot();
     const { plan, step } = await planTask(new RemoteGuest(of, self, fleet), { kind: "delete-backups", of, names, id });
-    return { host: self, sentences: plan.sentences, steps: [step] };
+    const shown = (plan.paths ?? []).map((path) => basename(path));
+    const task: TaskOf<"delete-backups"> = { kind: "delete-backups", of, names: shown, isPlanned: true };
+    return { host: self, sentences: plan.sentences, steps: [{ ...step, task }] };
   },
 });
 
@@ -42,7 +45,7 @@ export async function planBackupDeletion(deps: TaskDependencies, task: TaskOf<"d
     const user = userOf(backup);
     return user === undefined ? [] : `${backup.name} is kept, because ${user.name} is based on it`;
   });
-  if (doomed.length === 0) throw refusal(kept.join("; "));
+  if (doomed.length === 0 && kept.length > 0) throw refusal(kept.join("; "));
   const isLast = ({ owner }: Backup) => !all.some((other) => other.owner === owner && !doomed.includes(other));
   return {
     sentences: [
@@ -64,7 +67,8 @@ export async function planBackupDeletion(deps: TaskDependencies, task: TaskOf<"d
   };
 }
 
-function choose(all: readonly Backup[], { of, names, id }: TaskOf<"delete-backups">): readonly Backup[] {
+function choose(all: readonly Backup[], { of, names, id, isPlanned }: TaskOf<"delete-backups">): readonly Backup[] {
+  if (isPlanned) return all.filter(({ name }) => names.includes(name));
   if ((id === undefined) === (names.length === 0)) throw refusal("name either some backups or an id");
   const unknown = names.find((name) => !all.some((backup) => backup.name === name));
   if (unknown !== undefined) throw refusal(`${of} has no backup ${unknown}; see \`berth backup list\``);
