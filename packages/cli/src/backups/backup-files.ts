@@ -17,6 +17,7 @@ import { parseGuest } from "../core/resource-name.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
 import { asOwnError } from "../guests/fleet-access.ts";
 import type { ListView } from "../output/list-view.ts";
+import { printOutcomes } from "../output/outcomes.ts";
 import { type ChoiceOptions, readChoice, readSource, type SourceOptions } from "./source-options.ts";
 
 export type FileOptions = AgentOptions &
@@ -47,6 +48,8 @@ export async function copyFiles(guest: string, typed: string, to: string, option
     for (const sentence of lacks) session.note(`warning: ${sentence}`, "yellow");
   });
   session.note(`${destination} is from the backup ${backup.name}.`);
+  const [target, details] = [`guest/${parseGuest(guest)}`, { backup: backup.name, destination }];
+  await printOutcomes([{ act: "backup copy", target, outcome: "done", details }], options, session);
 }
 
 function guestPath(typed: string): string {

@@ -68,6 +68,8 @@ export function define(command: Command, session: Session): void {
           if (!options.dryRun) await confirmLoss([], options, session);
         },
       );
+      const target = `guest/${parseGuest(text)}`;
+      if (!options.dryRun) await printOutcomes([{ act: "backup delete", target, outcome: "done" }], options, session);
     });
   addAgentOptions(addOutputOptions(addSourceOptions(command.command("list"))))
     .summary("list backups")
@@ -88,16 +90,16 @@ export function define(command: Command, session: Session): void {
   addOutputOptions(onFiles("ls"))
     .summary("list the files in a backup")
     .description("Lists a directory in a guest's last backup. This needs the package guestfish.")
-    .argument("[path]", "as in the guest", "/")
+    .argument("[path]", "an absolute path in the backup", "/")
     .action(async (guest: string, path: string, options: FileOptions) =>
       (await files()).listFiles(guest, path, options, session),
     );
-  onFiles("copy")
+  addOutcomeOption(onFiles("copy"))
     .summary("copy a file or a directory out of a backup")
     .description(
       "Copies a file or a directory from a guest's last backup to this host. This needs the package guestfish.",
     )
-    .argument("<path>", "as in the guest")
+    .argument("<path>", "an absolute path in the backup")
     .argument("<destination>", "a directory or a new name; nothing is overwritten")
     .action(async (guest: string, path: string, to: string, options: FileOptions) =>
       (await files()).copyFiles(guest, path, to, options, session),

@@ -1,7 +1,8 @@
 /** Lists and copies the files in a backup. Their names and contents are the guest's, so nothing here trusts them. */
-import { chmod, mkdir, readFile, utimes } from "node:fs/promises";
+import { chmod, mkdir, utimes } from "node:fs/promises";
 import { posix } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
+import { readBytesAsync } from "@berth/runtime/state/read-file";
 import { runTool } from "../run-tool.ts";
 import { copyTimeoutMs } from "../write-watch.ts";
 import { commandLine, type Guestfish, type Word } from "./guestfish.ts";
@@ -65,7 +66,8 @@ export class GuestFiles {
     const file = await this.#find(path);
     if (file.type !== "directory") return [file];
     await this.#fish.run(commandLine("ls0", file.path, "names"));
-    const names = (await readFile(`${this.#directory}/names`, "latin1")).split("\0").slice(0, -1).sort();
+    const listed = await readBytesAsync(`${this.#directory}/names`, "state");
+    const names = listed.toString("latin1").split("\0").slice(0, -1).sort();
     const bytes = names.map((name) => Buffer.from(name, "latin1"));
     return this.#describe(bytes.map((name) => [name.toString(), Buffer.concat([Buffer.from(`${file.path}/`), name])]));
   }

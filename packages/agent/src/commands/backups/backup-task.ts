@@ -37,6 +37,7 @@ import { uuidIn } from "@berth/records/written-disks";
 import { withToolSupervisor } from "@berth/storage";
 import { BackupImages } from "@berth/storage/backups";
 import { promiseOf } from "../../core/tasks.ts";
+import { periodOf } from "../../guests/backup-period.ts";
 import { nextDefinition } from "../../guests/definitions/next-definition.ts";
 import { lastEpoch } from "../delete/delete-disks.ts";
 import { requireId } from "../shared/first-record.ts";
@@ -57,7 +58,6 @@ import {
   type TaskOf,
 } from "../shared/task-context.ts";
 import { volumeOf } from "../volumes/volume-guest.ts";
-import { periodOf } from "./backup-period.ts";
 import { lastSlotMs } from "./daily-slot.ts";
 import { type CopyJob, copyRunning, copyStopped } from "./disk-copies.ts";
 import { readFirmwareFiles } from "./firmware-files.ts";

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { readJson } from "@berth/fleet/membership/fleet-files";
 import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import * as z from "zod";
-import type { TaskOf } from "../shared/task-context.ts";
+import type { GuestTask } from "../../guests/guest-calls.ts";
 import { type FormerState, formerStateSchema } from "./former-state.ts";
 import { unseal } from "./recovery-key.ts";
 import {
@@ -27,13 +27,13 @@ const fileSchema = z.object({
 });
 
 export type Fetched = Omit<z.infer<typeof fileSchema>, "version">;
-export type StateSource = TaskOf<"use-restored">["source"];
+export type StateSource = Extract<GuestTask, { kind: "use-restored" }>["source"];
 
 interface Jobs {
   openJobs(): readonly { readonly id: string }[];
   /** Asks the job's origin, which has the recovery key. */
   tpmKey(jobId: string, ephemeral: string): Promise<string>;
-  formerState(source: TaskOf<"check-former">["source"]): Promise<FormerState>;
+  formerState(source: Extract<StateSource, { job: string }>): Promise<FormerState>;
 }
 
 export class FetchedFirmware {

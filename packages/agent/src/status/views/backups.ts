@@ -1,6 +1,6 @@
 import type { Report } from "@berth/p2p/schemas/host-reports";
 import { isOverdue } from "@berth/records/backups/schedule";
-import { periodOf } from "../../commands/backups/backup-period.ts";
+import { periodOf } from "../../guests/backup-period.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { BackupStatus, GuestBackupItem } from "../items/backup-items.ts";
 import { memoizePerSnapshot } from "./memoize.ts";

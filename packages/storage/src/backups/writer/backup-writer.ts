@@ -2,8 +2,9 @@
  * The process that writes and checks the images of backups. It reads one request as JSON, prints its progress as a line
  * with a number each, and ends with a line of JSON. It is not part of the agent, because the storage may hang.
  */
-import { readFileSync, writeSync } from "node:fs";
+import { writeSync } from "node:fs";
 import { isMainThread, type MessagePort, parentPort, workerData } from "node:worker_threads";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 import { DamagedFile } from "./block-list.ts";
 import { type CheckRequest, checkFiles } from "./check-files.ts";
 import { type CopyRequest, copyDisk } from "./copy-disk.ts";
@@ -14,7 +15,7 @@ export type WriterRequest = ({ readonly kind: "copy" } & CopyRequest) | ({ reado
 const progressMs = 250;
 
 async function main(): Promise<void> {
-  const request = JSON.parse(readFileSync(0, "utf8")) as WriterRequest;
+  const request = JSON.parse(readUtf8("/dev/stdin", "state", { allowPipe: true })) as WriterRequest;
   let printedMs = performance.now();
   const onProgress = (fraction: number) => {
     if (performance.now() - printedMs < progressMs) return;

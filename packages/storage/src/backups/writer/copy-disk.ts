@@ -1,5 +1,7 @@
 /** Writes the backup of one disk: its image, and the list of the clusters in that. */
+
 import { statSync } from "node:fs";
+import { AgentError } from "@berth/runtime/agent-error";
 import { DamagedFile, entryBytes } from "./block-list.ts";
 import type { ReadBatch } from "./cluster-reader.ts";
 import { clusterBytes, digestBytes } from "./clusters.ts";
@@ -39,7 +41,8 @@ export async function copyDisk(
   const lacking = request.bases.find(({ path, bytes }) => statSync(path, { throwIfNoEntry: false })?.size !== bytes);
   if (lacking !== undefined) throw new DamagedFile(lacking.path);
   using plan = source && (await CopyPlan.open({ ...request, source }));
-  if (plan !== undefined && plan.diskBytes !== diskBytes) throw new Error("the disk has been resized meanwhile");
+  if (plan !== undefined && plan.diskBytes !== diskBytes)
+    throw new AgentError("OPERATION_FAILED", "the disk has been resized meanwhile");
   await using pool = source && new ReaderPool(source, entry);
   const [image, list] = [new Qcow2File(request.image, diskBytes), new OutputFile(request.list)];
   const pending: (readonly [PlannedBatch, Promise<ReadBatch>])[] = [];

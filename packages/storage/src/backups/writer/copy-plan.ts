@@ -1,4 +1,5 @@
 /** Decides which clusters of a disk a backup reads, one window at a time. */
+import { AgentError } from "@berth/runtime/agent-error";
 import { BlockListReader, type ListFile } from "./block-list.ts";
 import { type Batch, batchClustersMax } from "./cluster-reader.ts";
 import { clusterBytes, clustersIn, digestBytes, windowBytes, windowClusters } from "./clusters.ts";
@@ -36,7 +37,8 @@ export class CopyPlan implements Disposable {
     const { source, bitmap } = sources;
     const disk = await NbdClient.open(source, allocationContext);
     const map = bitmap && (await NbdClient.open(bitmap, bitmap.context));
-    if (map !== undefined && map.bytes !== disk.bytes) throw new Error("the bitmap has another size than the disk");
+    if (map !== undefined && map.bytes !== disk.bytes)
+      throw new AgentError("OPERATION_FAILED", "the bitmap has another size than the disk");
     return new CopyPlan(sources, disk, map);
   }
 

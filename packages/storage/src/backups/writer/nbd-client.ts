@@ -1,5 +1,7 @@
 /** A read-only NBD client with one request at a time. See `doc/proto.md` of the NBD project. */
+
 import { connect, type Socket } from "node:net";
+import { AgentError } from "@berth/runtime/agent-error";
 
 export interface NbdAddress {
   readonly socket: string;
@@ -34,7 +36,10 @@ export class NbdClient implements Disposable {
     const callback = (count: number) => this.#onData(staging.subarray(0, count));
     this.#socket = connect({ path, onread: { buffer: staging, callback } });
     const fail = (cause?: unknown) => {
-      this.#failure ??= new Error(`the export has ended${cause instanceof Error ? `: ${cause.message}` : ""}`);
+      this.#failure ??= new AgentError(
+        "OPERATION_FAILED",
+        `the export has ended${cause instanceof Error ? `: ${cause.message}` : ""}`,
+      );
       this.#wanted?.reject(this.#failure);
     };
     this.#socket.on("error", fail).on("close", fail);
@@ -95,7 +100,8 @@ export class NbdClient implements Disposable {
     await this.#option(option.structuredReply);
     if (context !== undefined) {
       const granted = await this.#option(option.setContext, counted(name), word(1), counted(context));
-      if (!granted.some(({ type }) => type === optionReply.context)) throw new Error(`the export has no ${context}`);
+      if (!granted.some(({ type }) => type === optionReply.context))
+        throw new AgentError("OPERATION_FAILED", `the export has no ${context}`);
     }
     const replies = await this.#option(option.go, counted(name), Buffer.alloc(2));
     const size = replies.find(({ type, data }) => type === optionReply.info && data.readUInt16BE(0) === 0);
@@ -111,7 +117,7 @@ export class NbdClient implements Disposable {
       const head = await this.#take(20);
       const [type, data] = [head.readUInt32BE(12), await this.#take(head.readUInt32BE(16))];
       if (type === optionReply.ack) return replies;
-      if (type >= 2 ** 31) throw new Error(`the export cannot be opened: ${data}`);
+      if (type >= 2 ** 31) throw new AgentError("OPERATION_FAILED", `the export cannot be opened: ${data}`);
       replies.push({ type, data });
     }
   }
@@ -132,7 +138,7 @@ export class NbdClient implements Disposable {
       if (kind >= chunk.error) {
         const error = await this.#take(bytes);
         const message = error.toString("utf8", 6, 6 + error.readUInt16BE(4)) || `error ${error.readUInt32BE(0)}`;
-        throw new Error(`the disk cannot be read at byte ${offset}: ${message}`);
+        throw new AgentError("OPERATION_FAILED", `the disk cannot be read at byte ${offset}: ${message}`);
       }
       if (bytes > 0) yield { type: kind, length: bytes };
     }
@@ -169,7 +175,7 @@ export class NbdClient implements Disposable {
   }
 }
 
-const unexpected = () => new Error("the export has sent an unexpected reply");
+const unexpected = () => new AgentError("OPERATION_FAILED", "the export has sent an unexpected reply");
 
 function word(value: number): Buffer {
   const buffer = Buffer.alloc(4);

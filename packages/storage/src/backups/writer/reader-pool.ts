@@ -3,6 +3,7 @@
 import { once } from "node:events";
 import { availableParallelism } from "node:os";
 import { type MessagePort, Worker } from "node:worker_threads";
+import { AgentError } from "@berth/runtime/agent-error";
 import { type Batch, ClusterReader, type ReadBatch } from "./cluster-reader.ts";
 import { threadsMax } from "./clusters.ts";
 import type { NbdAddress } from "./nbd-client.ts";
@@ -51,7 +52,9 @@ export class ReaderPool implements AsyncDisposable {
     const resourceLimits = { maxYoungGenerationSizeMb: 2 };
     const worker = new Worker(this.#entry, { workerData: this.#source, resourceLimits });
     const waiting: PromiseWithResolvers<ReadBatch>[] = [];
-    const ended = once(worker, "exit").then(() => Promise.reject(new Error("a thread has ended")));
+    const ended = once(worker, "exit").then(() =>
+      Promise.reject(new AgentError("OPERATION_FAILED", "a thread has ended")),
+    );
     ended.catch((error: unknown) => {
       for (const each of waiting.splice(0)) each.reject(error);
     });
