@@ -75,3 +75,18 @@ export function withFirmwareAt(domain: XmlElement, kind: FirmwareLocation["kind"
   });
   return withChild(domain, newElement("devices", {}, devices));
 }
+
+export function statesVariablesPath(domain: XmlElement): boolean {
+  const nvram = descend(domain, "os", "nvram");
+  return nvram !== undefined && (textOf(nvram) !== "" || childNamed(nvram, "source") !== undefined);
+}
+
+/** libvirt names a guest's UEFI variables after the guest. The end of an id tells apart the guests of one name. */
+export function ownVariablesPath(path: string, id: string): string {
+  return path.replace(/(\.\w+)?$/, `-${id.slice(-8)}$1`);
+}
+
+export function isOwnVariablesPath(own: string, path: string): boolean {
+  const id = /-([\da-f.]{8})(?:\.\w+)?$/.exec(own)?.[1];
+  return id !== undefined && own === ownVariablesPath(path, id);
+}

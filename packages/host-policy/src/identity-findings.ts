@@ -19,7 +19,7 @@ import {
   type GuestPromise,
   type SourcePosition,
 } from "@berth/model";
-import { addressBits, idTag, tagValues } from "@berth/policy";
+import { addressBits, diskFileTag, idTag, tagValues } from "@berth/policy";
 import { classifyDisk } from "@berth/storage";
 import { creationTagName } from "./creation-tag.ts";
 import { type CheckContext, effectiveDefinition } from "./effective-definition.ts";
@@ -56,6 +56,7 @@ export function identityFindings(
   );
   return [
     ...repeatedIds(guests),
+    ...repeatedDiskFiles(guests),
     ...duplicates(uuids, "GUEST_UUID_TWICE", sources),
     ...duplicates(disks, "GUEST_DISK_TWICE", sources),
     ...duplicates(others, "GUEST_RESOURCE_TWICE", sources).map(
@@ -77,6 +78,20 @@ function repeatedIds(guests: readonly GuestPromise[]): readonly Diagnostic[] {
       const related = [{ position: first.position, message: `${first.name} has it here` }];
       const severity = isClone && creationOf(promise) !== undefined ? "warning" : "error";
       return [{ severity, code: "GUEST_UUID_TWICE", message, position: promise.position, related }];
+    });
+  });
+}
+
+/** `berth rename` writes the tag, and a copy of that promise would write to the original's disk while it is off. */
+function repeatedDiskFiles(guests: readonly GuestPromise[]): readonly Diagnostic[] {
+  const byFile = Map.groupBy(guests, ({ meta }) => tagValues(meta, diskFileTag)[0]);
+  return [...byFile].flatMap(([file, same]) => {
+    const first = same.find(({ id }) => id !== undefined) ?? (same[0] as GuestPromise);
+    return same.flatMap(({ name, position }): Diagnostic[] => {
+      if (file === undefined || name === first.name) return [];
+      const message = `${name} and ${first.name} are promised with the same tag ${diskFileTag}; remove it from the copy, which then gets its own disk`;
+      const related = [{ position: first.position, message: `${first.name} has it here` }];
+      return [{ severity: "error", code: "GUEST_DISK_TWICE", message, position, related }];
     });
   });
 }

@@ -4,6 +4,7 @@
  * images before the comparison, and the difference is reported as drift. Only a change of that disk's source in policy
  * moves the disk.
  */
+import { extname } from "node:path/posix";
 import {
   backingChain,
   childNamed,
@@ -13,12 +14,14 @@ import {
   firmwareLocations,
   hasLeftItsDisk,
   imageFormat,
+  isOwnVariablesPath,
   isWritableDisk,
   leftDisks,
   mapDisks,
   sameImage,
   sameImageName,
   sameSource,
+  statesVariablesPath,
   usesDisk,
   withFirmwareAt,
   withImageOf,
@@ -103,13 +106,13 @@ export function keptImages(wanted: XmlElement, before: XmlElement | undefined, i
     });
   }
   const inPolicy = (definition: XmlElement) =>
-    mapDisks(withKeptFirmware(definition, inactive), (disk, target) => {
+    mapDisks(withKeptFirmware(definition, wanted, inactive), (disk, target) => {
       if (isLeft(disk, target)) return [];
       const image = kept.get(target);
       return image === undefined ? disk : (image.hasMoved ? withImageOf : withLayoutOf)(disk, image.current);
     });
   const inEarlier = (definition: XmlElement) =>
-    mapDisks(withKeptFirmware(definition, inactive), (disk, target) => {
+    mapDisks(withKeptFirmware(definition, wanted, inactive), (disk, target) => {
       if (isLeft(disk, target)) return [];
       const now = current.get(target);
       return now === undefined ? disk : (sameSource(disk, now) ? withLayoutOf : withImageOf)(disk, now);
@@ -171,13 +174,16 @@ function isFormerImage(match: Match, matches: readonly Match[], disks: ReadonlyM
   return !keepsIt(match) && matches.some(keepsIt);
 }
 
-/** Keeps the firmware state that a restore has moved away from a path of another guest. */
-function withKeptFirmware(definition: XmlElement, inactive: XmlElement): XmlElement {
+/** Keeps the firmware state that Berth has moved away from a path of another guest, or that has the guest's former name. */
+function withKeptFirmware(definition: XmlElement, wanted: XmlElement, inactive: XmlElement): XmlElement {
   const left = leftDisks(inactive);
-  return (left.length === 0 ? [] : firmwareLocations(definition)).reduce((result, { kind, path }) => {
-    const now = firmwareLocations(inactive).find((each) => each.kind === kind);
+  return firmwareLocations(inactive).reduce((result, now) => {
+    const { kind, path = now.path } = firmwareLocations(definition).find((each) => each.kind === now.kind) ?? now;
     const isLeft = left.some(({ target, source }) => target === kind && source === path);
-    return isLeft && now !== undefined ? withFirmwareAt(result, kind, now.path) : result;
+    // libvirt derives an unstated path from the name, and its ending from the format.
+    const isDerived = !statesVariablesPath(wanted) && extname(path) === extname(now.path);
+    const isKept = isLeft || (kind === "nvram" && (isDerived || isOwnVariablesPath(now.path, path)));
+    return isKept && path !== now.path ? withFirmwareAt(result, kind, now.path) : result;
   }, definition);
 }
 

@@ -81,6 +81,10 @@ export class RecordStore {
     return this.#with(`name ${name}`);
   }
 
+  backedBy(path: string): readonly StoredRecord[] {
+    return this.#with(`base ${path}`);
+  }
+
   withFirmwareAt(path: string): readonly StoredRecord[] {
     return this.#with(`firmware ${path}`);
   }
@@ -243,6 +247,7 @@ function keysOf(record: StoredRecord | undefined): ReadonlySet<string> {
   const { displaced = [], formerNames = [] } = record.extension ?? {};
   return new Set([
     ...record.disks.map(({ source }) => `disk ${source.place}`),
+    ...record.disks.flatMap(({ backing }) => backing.map((path) => `base ${path}`)),
     ...record.firmware.map(({ path }) => `firmware ${path}`),
     ...[record, ...displaced].map(({ uuid }) => `uuid ${uuid}`),
     ...formerNames.map((name) => `name ${name}`),

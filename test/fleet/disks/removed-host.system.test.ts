@@ -38,10 +38,11 @@ test("a guest that is pinned to a removed host, and its disks, are deleted only 
   expect(await berth(fleet().host("h1"), "delete db --disks --yes")).toMatchObject({ code: 0 });
 });
 
-test("the name of a guest whose home has been removed is free once its disk has been moved away", async () => {
+test("the name of a guest whose home has been removed is free, and its disk stays", async () => {
   await sh("ip link add br0 up type bridge");
-  expect(await run(create("old", "h1"), 6)).toContain("move that disk away");
-  await sh("mv shared/berth-old-* .");
-  await run(create("old", "h1"));
+  const kept = await sh("ls shared/berth-old-*");
+  expect(await run(create("old", "h1"))).toContain(`An earlier guest named old keeps ${nasPath}/${kept}`);
   await on("h1").runs("old");
+  expect(await sh("virsh domblklist old")).not.toContain(kept);
+  await sh(`test -e ${kept}`);
 });

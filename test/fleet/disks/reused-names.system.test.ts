@@ -60,9 +60,7 @@ test("no new guest takes the moved disk of a deleted one, and a rollback brings 
   await write("shop", 5);
   const beforeDeletion = await policyNumber();
   await run("delete shop --yes");
-  for (const options of ["--pool slow --push", "--push", "--host h2"])
-    expect(await run(create("shop", options), 6)).toContain("berth delete shop --disks");
-  await expect(planNewInApi("shop")).rejects.toThrow(`${nasPath}/fast/`);
+  expect(await run(create("shop", "--pool slow --push --dry-run"))).toContain(`named shop keeps ${nasPath}/fast/`);
 
   await sh(`cat > /run/site.cf <<END
     body common control { bundlesequence => { "site" }; }
@@ -78,28 +76,23 @@ test("no new guest takes the moved disk of a deleted one, and a rollback brings 
   expect(await contents("shop")).toBe("05 00");
 });
 
-test("a rollback after a clone has had the name leaves the guest off, and the printed remedy brings it back", async () => {
+test("a rollback after a clone has had the name brings the guest back once the clone is off", async () => {
   await run("clone shop template --down");
   await write("shop", 6);
-  const [beforeDeletion, uuid] = [await policyNumber(), await sh("virsh domuuid shop")];
+  const beforeDeletion = await policyNumber();
   await run("delete shop --yes");
-  expect(await run("clone template shop")).toContain("warning: an earlier guest named shop has left");
+  expect(await run("clone template shop")).toContain("An earlier guest named shop keeps");
   await runs("shop");
+  const clone = await sh("virsh domuuid shop");
   await run(`policy rollback --to ${beforeDeletion} --yes`);
   await expect.poll(() => run("explain shop"), soon).toContain("is not the guest that policy describes");
   await sh("virsh destroy shop");
-  const saved = `replaced/${uuid}/recorded-domain.xml`;
-  await expect.poll(async () => (await run("explain shop")).split("Recent events")[0], soon).toContain(saved);
-  expect(await sh("virsh list --name")).not.toContain("shop");
-
-  await run("delete shop --yes");
-  await sh(`virsh define ${fleet().host("h1").stateDir}/${saved}; virsh start shop`);
-  expect(await run("import shop --push")).toContain("warning: an earlier guest named shop has left");
+  await expect.poll(() => sh("virsh domuuid shop"), soon).not.toBe(clone);
   await runs("shop");
   expect(await contents("shop")).toBe("06 00");
 });
 
-test("the name is free once the kept disks are deleted", async () => {
+test("a new guest starts blank after the kept disks of its name are deleted", async () => {
   await run("delete shop --yes");
   await run("delete shop --disks --yes");
   await run(create("shop", "--host h2 --pool slow --push"));
@@ -125,13 +118,12 @@ test("a new guest does not get the TPM of a deleted one", async () => {
   const starts = () => expect.poll(eventsOfLastGuest, soon).toContain("vault is resumed");
   await run(secure);
   await starts();
-  const tpm = `/var/lib/libvirt/swtpm/${await sh("virsh domuuid vault")}/tpm2`;
-  await run("delete vault --disks --yes");
+  const tpm = "/var/lib/libvirt/swtpm/$(virsh domuuid vault)/tpm2";
   await sh(`touch ${tpm}/earlier`);
+  await run("delete vault --disks --yes");
   await run(secure);
   await starts();
   expect(await sh(`ls ${tpm}`)).not.toContain("earlier");
-  expect(await sh(`ls ${tpm}.former-*`)).toContain("earlier");
 });
 
 test("a guest does not return to the disk that it has moved from after two others have had its name", async () => {
@@ -140,7 +132,6 @@ test("a guest does not return to the disk that it has moved from after two other
   const beforeMove = await policyNumber();
   await run("set inn --pool fast");
   await write("inn", 8);
-  const afterMove = await policyNumber();
   await run("delete inn --yes");
   for (const command of ["clone template inn", create("inn", "--host h1 --pool slow --push")]) {
     await run(command);
@@ -148,10 +139,6 @@ test("a guest does not return to the disk that it has moved from after two other
     await run("delete inn --disks --yes");
   }
   await run(`policy rollback --to ${beforeMove} --yes`);
-  await expect.poll(() => run("explain inn"), soon).toContain("another guest has had its name");
-  expect(await sh("virsh list --name")).not.toContain("inn");
-
-  await run(`policy rollback --to ${afterMove} --yes`);
   await runs("inn");
   expect(await contents("inn")).toBe("08 00");
 });

@@ -169,15 +169,17 @@ export function poolContract(
     expect(await volumes("-")).toHaveLength(3);
   });
 
-  it("gives a deleted guest's name to a new one only after its volumes are gone", async () => {
+  it("gives a deleted guest's name to a new one, and deletes the former's volumes by its id", async () => {
     const create = `cd /run; ${documented(kind.type).guests[0]?.command} ${smallGuest} --host h1`;
     await berth("delete web --yes");
-    expect(await bed.sh("h1", `${create} >&2 || echo $?`)).toBe("6");
-    await berth("delete web --disks --yes");
-    expect(await volumes("web")).toEqual([]);
+    const kept = await volumes("web");
     await bed.sh("h1", create);
     await runs();
-    expect(await bed.sh("h1", "virsh domblklist web")).toContain((await volumes("web"))[0]);
+    const id = await bed.sh("h1", `berth get former-guests | awk '$1 == "web" { print $2 }'`);
+    await berth(`delete web --id ${id} --disks --yes`);
+    const left = await volumes("web");
+    expect(left.filter((volume) => kept.includes(volume))).toEqual([]);
+    expect(await bed.sh("h1", "virsh domblklist web")).toContain(left[0]);
     await berth("stop web --yes");
   });
 

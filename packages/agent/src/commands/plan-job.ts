@@ -104,6 +104,8 @@ export async function planJob(
   };
   // An unchanged policy causes no convergence, so the guest's host is told to ask the guest again.
   const repeatsOn = effects.some(({ later }) => later === undefined) && policy?.unchanged !== false ? host : undefined;
+  // Any other job on a name without a promise gives that name to a guest, who need not be its last one.
+  const meansKnownGuest = fleet.backups?.guest(guestOf({ guests })) !== undefined || steps[0]?.kind === "retire";
   return {
     plan: {
       id,
@@ -120,7 +122,7 @@ export async function planJob(
     job: newJob({
       id,
       guests,
-      guestId: fleet.backups?.idOf(guestOf({ guests })),
+      guestId: meansKnownGuest ? fleet.backups?.idOf(guestOf({ guests })) : undefined,
       steps: steps.map((step) => (step.kind === "policy" && repeatsOn !== undefined ? { ...step, repeatsOn } : step)),
       operator,
       command: commandText,

@@ -129,11 +129,15 @@ function streamSink(stream: NodeJS.WriteStream): TextSink & { write(bytes: Uint8
   };
 }
 
+let interruption: AbortSignal | undefined;
+
 /** The first SIGINT or SIGTERM requests a graceful shutdown. A second one ends the process by the default action. */
 function interruptSignal(): AbortSignal {
+  if (interruption?.aborted === false) return interruption;
   const controller = new AbortController();
   for (const name of ["SIGINT", "SIGTERM"] as const) {
     process.once(name, () => controller.abort(new DOMException(`${name} received`, "AbortError")));
   }
-  return controller.signal;
+  interruption = controller.signal;
+  return interruption;
 }

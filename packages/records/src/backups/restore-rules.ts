@@ -49,7 +49,8 @@ export function chooseBackup(catalog: Catalog, choice: BackupChoice) {
   // `--at` must not reach back to an earlier guest of the name.
   const last = named.find(isOwn) ?? named.find(({ owner }) => owner && !presentIds?.has(owner)) ?? named[0];
   const owner = choice.id === undefined ? last?.owner : chooseId(owners, choice.id, guest);
-  const isChosen = (each: Backup) => (name === undefined ? each.owner === owner : each.name === name);
+  const isChosen = (each: Backup) =>
+    (name ?? each.name) === each.name && (each.owner === owner || (name !== undefined && choice.id === undefined));
   const backup = named.find((each) => each.createdMs <= atMs && isChosen(each));
   const doubtful = named.find((each) => each.owner === null && each.createdMs <= atMs);
   const isDoubtfulNewer = doubtful && (backup === undefined || named.indexOf(doubtful) <= named.indexOf(backup));

@@ -14,21 +14,27 @@ import { displacedOf } from "./known-guests.ts";
 type InspectionPorts = Pick<DiskPorts, "inspectDisks"> & { readonly self: HostId };
 type Successor = Pick<StateRecord, "uuid" | "disks" | "firmware" | "extension">;
 
-/** Returns the displaced guests for the record that follows `last`. */
-export function displacedBy(next: Successor, last: StateRecord | undefined): readonly DisplacedGuest[] {
+/** Returns the displaced guests for the record that `host` makes after `last`. */
+export function displacedBy(next: Successor, last: StateRecord | undefined, host: HostId): readonly DisplacedGuest[] {
   // Local firmware state returns from the earlier record, whoever has used its path.
-  const used = [...placesOf(next), ...next.firmware.flatMap(({ path, shared }) => (shared ? path : []))];
-  const isUsed = (path: string) => used.includes(path);
+  const sharedFirmware = next.firmware.flatMap(({ path, shared }) => (shared ? path : []));
+  // The same path on another host is another file, unless the storage is shared.
+  const isUsed = (path: string, on: HostId) =>
+    sharedFirmware.includes(path) ||
+    next.disks.some(({ source, shared }) => source.place === path && (shared || on === versionHost(host)));
   // A successor that starts from the same disks is that guest with another UUID.
-  const continuesOn = (places: readonly string[]) =>
-    places.length === 0 || (places.every(isUsed) && places[0] === placesOf(next)[0]);
+  const continuesOn = (record: StateRecord, places = placesOf(record)) =>
+    places.length === 0 || (places.every((path) => isUsed(path, record.host)) && places[0] === placesOf(next)[0]);
   // A copy of a deleted guest's record may remain under its former name, and must not count as its last.
-  const isWorthKeeping = (record: StateRecord) =>
-    !continuesOn(placesOf(record)) || record.extension?.formerNames !== undefined;
+  const isWorthKeeping = (record: StateRecord) => !continuesOn(record) || record.extension?.formerNames !== undefined;
   const added = last !== undefined && isWorthKeeping(last) ? [summaryOf(last)] : [];
   const all = [...(last === undefined ? [] : displacedOf(last)), ...added]
     .filter(({ id }) => id !== idOf(next))
-    .map((each) => ([...each.disks, ...each.firmware].some(isUsed) ? { ...each, wasUsed: true as const } : each));
+    .map((each) =>
+      [...each.disks, ...each.firmware].some((path) => isUsed(path, each.host))
+        ? { ...each, wasUsed: true as const }
+        : each,
+    );
   return firstAndLast(all);
 }
 

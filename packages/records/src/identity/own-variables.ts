@@ -1,13 +1,9 @@
 /** libvirt names a guest's UEFI variables after the guest, so all guests that have had one name get one path. */
+
 import type { GuestId } from "@berth/claims";
-import { parseXml, withFirmwareAt, writeXml } from "@berth/domain-xml";
+import { ownVariablesPath, parseXml, withFirmwareAt, writeXml } from "@berth/domain-xml";
 import type { RecordStore } from "../record-store.ts";
 import { idOf, type StoredRecord } from "../state-record.ts";
-
-/** @param suffix tells the guest from the others */
-export function ownVariablesPath(path: string, suffix: string): string {
-  return path.replace(/(\.\w+)?$/, `-${suffix}$1`);
-}
 
 /** Gives a returning guest's variables another path if a guest with another name than `name` has theirs by now. */
 export function withOwnVariables(
@@ -20,7 +16,7 @@ export function withOwnVariables(
   const taken = record.firmware.find(({ kind, path, shared }) => kind === "nvram" && !shared && isTaken(path));
   const parse = parseXml(record.xml);
   if (taken === undefined || !parse.ok) return record;
-  const path = ownVariablesPath(taken.path, id.slice(-8));
+  const path = ownVariablesPath(taken.path, id);
   return {
     ...record,
     xml: writeXml(withFirmwareAt(parse.root, "nvram", path)),

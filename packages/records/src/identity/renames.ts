@@ -153,7 +153,7 @@ export class Renames {
     const version = { ...nextStateVersion(former.host, epoch, held, former), host: former.host };
     return extended(
       { ...former, ...version },
-      { formerUuids: formerUuids.slice(0, rememberedMax), displaced: displacedBy(former, held) },
+      { formerUuids: formerUuids.slice(0, rememberedMax), displaced: displacedBy(former, held, former.host) },
     );
   }
 

@@ -49,6 +49,8 @@ export function* readDefinitions(
     const ranHere = isOwn && held.epoch === epoch && !isCopy(held) && (held.applied || held.replicas === undefined);
     const hasRun = occasion === "end of run" || (occasion === "stop" && ranHere);
     if (!isSettled && !hasRun) return undefined;
+    // The name's next guest is recorded at its start. Until then, its paths have the earlier guest's firmware state.
+    if (!hasRun && held?.extension?.off !== undefined && meantRecord(ports, guest) === undefined) return undefined;
     // Use the recorded definition, because neither the frozen process nor its lost disks would respond.
     if (isSettled && occasion === "surrender") return { epoch, isLive, inactive: held.xml, active: undefined };
     const read = yield* attempt(ports.definition(guest, "inactive"));

@@ -71,7 +71,7 @@ export class RecordWriter {
     const held = ports.records.get(guest);
     const replicas = held?.replicas && { replicas: replicasOf(ports, guest).recorded };
     const identified = this.#identified({ ...described, ...replicas }, held);
-    const content = extended(identified, { displaced: displacedBy(identified, held) });
+    const content = extended(identified, { displaced: displacedBy(identified, held, ports.self) });
     const next = nextStateVersion(ports.self, epoch, held, view.record?.version);
     const isOwn = held !== undefined && held.host === next.host && held.epoch === next.epoch;
     const isSame = isOwn && isSameValue({ ...held, serial: next.serial }, { ...content, ...next, applied: true });
@@ -93,7 +93,7 @@ export class RecordWriter {
     const { guest, epoch, serial, host, replicas } = held;
     const isDeleted = described.extension?.off === "deleted";
     const identified = this.#identified(yield* this.#withLastFirmware(held, described), held);
-    const displaced = isDeleted ? yield* remainingDisplaced(this.#ports, held) : displacedBy(identified, held);
+    const displaced = isDeleted ? yield* remainingDisplaced(this.#ports, held) : displacedBy(identified, held, host);
     if (this.#ports.records.get(guest) !== held) return;
     const content = extended(identified, { displaced });
     const record = { ...content, ...(replicas && { replicas }), epoch, serial, host, applied: true };
@@ -136,7 +136,7 @@ export class RecordWriter {
       wasRewritten: undefined,
       deletedId: undefined,
     });
-    const content = extended(identified, { displaced: displacedBy(identified, held) });
+    const content = extended(identified, { displaced: displacedBy(identified, held, ports.self) });
     const version = { ...next, serial: next.serial + unseenSerials };
     yield* this.#store({ ...content, ...(replicas?.length && { replicas }), ...version, applied: true });
   }

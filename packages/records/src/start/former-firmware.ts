@@ -4,14 +4,21 @@
  */
 
 import { endsWith, type GuestId, isRecordCurrent, type PromisedGuest } from "@berth/claims";
-import { type FirmwareLocation, firmwareLocations, parseXml, withFirmwareAt, writeXml } from "@berth/domain-xml";
+import {
+  type FirmwareLocation,
+  firmwareLocations,
+  ownVariablesPath,
+  parseXml,
+  withFirmwareAt,
+  writeXml,
+} from "@berth/domain-xml";
 import type { FoundFirmware } from "../disks.ts";
 import { knownPlaces } from "../former-disks.ts";
 import { guestsNamed } from "../identity/known-guests.ts";
-import { ownVariablesPath } from "../identity/own-variables.ts";
 import { type MeaningPorts, meaningOf, meantRecord } from "../identity/promise-meaning.ts";
 import type { BasePorts, DiskPorts } from "../ports.ts";
 import type { RecordStore } from "../record-store.ts";
+import { idOf } from "../state-record.ts";
 import type { Task } from "../task.ts";
 import { uuidIn } from "../written-disks.ts";
 import { firmwareNames } from "./firmware.ts";
@@ -19,7 +26,7 @@ import { hasNeverRun } from "./first-start.ts";
 
 export interface FormerFirmwarePorts
   extends Pick<BasePorts, "guest" | "log">,
-    Pick<DiskPorts, "inspectFirmware">,
+    Pick<DiskPorts, "inspectFirmware" | "readFirmware" | "installFirmware">,
     MeaningPorts {
   readonly records: MeaningPorts["records"] & Pick<RecordStore, "withFirmwareAt">;
   /** The guest's promise, if Berth builds its definition. */
@@ -43,7 +50,7 @@ export class FormerFirmware {
   /** Runs on the owner, once the guest is defined and before its process is created. */
   *beforeStart(guest: GuestId): Task {
     const ports = this.#ports;
-    if (meantRecord(ports, guest) !== undefined) return;
+    if (meantRecord(ports, guest) !== undefined) return yield* this.leaveFormerName(guest);
     yield* this.#avoidRenamedGuests(guest);
     const epoch = ports.records.get(guest)?.epoch ?? 0;
     const [isNew, inherited] = [this.#isNew(guest), this.#inheritedPaths(guest)];
@@ -63,11 +70,29 @@ export class FormerFirmware {
     this.#cleared.set(guest, epoch);
   }
 
+  /** Moves the variables of a renamed guest that is off, because libvirt gives their file to any domain of its former name. */
+  *leaveFormerName(guest: GuestId): Task {
+    const ports = this.#ports;
+    const record = meantRecord(ports, guest);
+    const names = record?.extension?.formerNames ?? [];
+    // @until 0.7.0: without the tag, a host of release 0.5.0 may return the guest to the former path.
+    if (record === undefined || names.length === 0 || ports.promisedId(guest) === undefined) return;
+    const parse = parseXml((yield* ports.definitionOf(guest)) ?? "");
+    const isNamed = ({ path }: FirmwareLocation) => names.some((name) => path.includes(`/${name}_VARS.`));
+    const named = parse.ok ? firmwareLocations(parse.root).filter(isNamed) : [];
+    const [state] = named.length === 0 ? [] : yield* ports.readFirmware(named);
+    if (!parse.ok || state?.files === undefined || state.shared) return;
+    const path = ownVariablesPath(state.path, idOf(record));
+    yield* ports.installFirmware({ ...state, path });
+    yield* ports.define(guest, writeXml(withFirmwareAt(parse.root, "nvram", path)), "it was renamed");
+    if (!this.#isTaken(guest, state.path)) yield* ports.setAside(state.path);
+  }
+
   onStarted(guest: GuestId): void {
     this.#cleared.delete(guest);
   }
 
-  /** A renamed guest keeps the file that libvirt has named after it, so the next guest of that name needs another. */
+  /** A guest that was renamed without a tag keeps the file of its former name, so the next one of that name needs another. */
   *#avoidRenamedGuests(guest: GuestId): Task {
     const ports = this.#ports;
     if (guestsNamed(ports, guest).every(({ name }) => name === guest)) return;
@@ -75,7 +100,7 @@ export class FormerFirmware {
     const parse = parseXml(xml);
     const taken = locationsIn(xml).find(({ kind, path }) => kind === "nvram" && this.#isTaken(guest, path));
     if (!parse.ok || taken === undefined || ports.statedXml(guest)?.includes(taken.path)) return;
-    const path = ownVariablesPath(taken.path, uuidIn(xml).slice(0, 8));
+    const path = ownVariablesPath(taken.path, uuidIn(xml));
     const own = writeXml(withFirmwareAt(parse.root, "nvram", path));
     yield* ports.define(guest, own, `a guest that has had its name keeps ${taken.path}`);
   }

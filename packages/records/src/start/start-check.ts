@@ -25,6 +25,7 @@ import { storageOf } from "../state-record.ts";
 import { all, attempt, type Task, unwrap } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { type BaseObstacle, baseObstacles, withUnrecordedChains } from "./base-check.ts";
+import { baseOfAnother, type DependentPorts } from "./base-of-another.ts";
 import { type ChainPorts, checkChain, isAboveRecord, isBarrier, type Overlay } from "./chain-check.ts";
 import { type CopyObstacle, copyObstacle } from "./copy-check.ts";
 import { dataFault, dataObstacle, type StartFacts } from "./data-check.ts";
@@ -45,7 +46,11 @@ export interface StartCheckPorts
     ChainPorts,
     Pick<DiskPorts, "inspectFirmware" | "imageDigest" | "readImage">,
     LeftoverPorts {
-  readonly records: WaitPorts["records"] & ChainPorts["records"] & MetadataPorts["records"] & LeftoverPorts["records"];
+  readonly records: WaitPorts["records"] &
+    ChainPorts["records"] &
+    MetadataPorts["records"] &
+    LeftoverPorts["records"] &
+    DependentPorts["records"];
 
   readonly localStates: { obstacles(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, string>> };
 
@@ -424,7 +429,7 @@ export class StartCheck {
     const untilMs = ports.nowMs() + refusalWatchMs;
     if (obstacle === undefined) this.#refused.delete(guest);
     else this.#refused.set(guest, { xml, recorded: record?.xml, stated: ports.statedXml(guest), untilMs });
-    return { obstacle: obstacle?.why };
+    return { obstacle: obstacle?.why ?? baseOfAnother(ports, guest, xml) };
   }
 
   /**

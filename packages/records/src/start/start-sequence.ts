@@ -95,15 +95,20 @@ export class StartSequence {
     if (!isDue() || (yield* this.#ownDefinition(guest)) !== undefined) return undefined;
     yield* this.#renameLeftovers(guest);
     yield* recorder.home.record(guest);
-    if ((yield* this.#ownDefinition(guest)) !== undefined) return undefined;
+    if ((yield* this.#ownDefinition(guest)) !== undefined) return yield* this.#finishAtHome(guest);
     // The home records whichever images the definition names, so other images would become the guest's state.
     const obstacle = (yield* startCheck.dataObstacles([guest])).get(guest);
     const record = startCheck.recordOf(guest);
     if (obstacle !== undefined || record === undefined || !isDue()) return obstacle?.why;
     for (const domain of startCheck.leftovers(guest).superseded) yield* ports.removeDefinition(domain);
     yield* this.#define(record);
+    return yield* this.#finishAtHome(guest);
+  }
+
+  *#finishAtHome(guest: GuestId): Task<undefined> {
+    const { recorder, formerFirmware } = this.#ports;
+    if (formerFirmware !== undefined && recorder.home.isOffAtHome(guest)) yield* formerFirmware.leaveFormerName(guest);
     yield* recorder.home.record(guest);
-    return undefined;
   }
 
   /** Puts the definition and firmware state of a displaced guest back on its home, if that guest is to stay off. */
@@ -115,7 +120,7 @@ export class StartSequence {
     if (verdict.obstacle !== undefined || startCheck.recordOf(guest) !== record) return;
     for (const domain of startCheck.leftovers(guest).superseded) yield* this.#ports.removeDefinition(domain);
     yield* this.#restore(record, verdict, undefined);
-    yield* recorder.home.record(guest);
+    yield* this.#finishAtHome(guest);
   }
 
   /** An earlier guest may have left a domain under the name that this one has been given. */

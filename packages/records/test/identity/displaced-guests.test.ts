@@ -17,20 +17,22 @@ const ids = (...records: readonly StoredRecord[]) =>
 test("a displaced guest is summarized with its last version and all its places", () => {
   const disks = [disk("/top", { backing: ["/a"], shared: true })];
   const last = guest("db", "a.1", {}, { epoch: 3, serial: 4, disks, firmware: [tpm()], ...stating("/a") });
-  expect(displacedBy(next, last)).toEqual([
+  expect(displacedBy(next, last, first.host)).toEqual([
     {
       ...{ id: "a.1", uuid: "a", host: "h1", version: { epoch: 3, serial: 4 }, disks: ["/top"], earlierDisks: ["/a"] },
       ...{ hasStatedDisks: true, firmware: ["/tpm"], intactOn: "no host", isShared: true },
     },
   ]);
-  expect(displacedBy(next, first)).toEqual([expect.objectContaining({ hasStatedDisks: false })]);
-  expect(displacedBy(next, first)[0]).not.toHaveProperty("isShared");
+  expect(displacedBy(next, first, first.host)).toEqual([expect.objectContaining({ hasStatedDisks: false })]);
+  expect(displacedBy(next, first, first.host)[0]).not.toHaveProperty("isShared");
 });
 
 test.each<[string, StoredRecord[], string[]]>([
   ["the same guest on another disk", [first, { ...first, ...on("/moved") }], []],
   ["another guest with its UUID", [first, guest("db", "a.2", {}, on("/2"))], ["a.1"]],
   ["a guest on all of its disks", [first, { ...next, ...on("/a") }], []],
+  ["a guest on the same local path of another host", [first, { ...next, ...on("/a"), host: "h2" }], ["a.1"]],
+  ["a guest on its shared disk", [first, { ...next, disks: [disk("/a", { shared: true })], host: "h2" }], []],
   ["a guest with its disk as a further one", [first, { ...next, ...on("/b", "/a") }], ["a.1"]],
   [
     "a guest on only its first disk",
@@ -48,7 +50,7 @@ test.each<[string, StoredRecord[], string[]]>([
   expect(ids(...records)).toEqual(expected);
 });
 
-test("a first record displaces no guest", () => expect(displacedBy(first, undefined)).toEqual([]));
+test("a first record displaces no guest", () => expect(displacedBy(first, undefined, first.host)).toEqual([]));
 
 test("the first guest of a name is remembered through many successors", () => {
   const successors = Array.from({ length: 40 }, (_, index) => guest("db", `${index}.1`));
@@ -56,7 +58,7 @@ test("the first guest of a name is remembered through many successors", () => {
 });
 
 test("a guest that release 0.5.0 has displaced stays known beside a successor with its UUID", () => {
-  const { id: _, version: __, ...summary } = displacedBy(next, first)[0] as DisplacedGuest;
+  const { id: _, version: __, ...summary } = displacedBy(next, first, first.host)[0] as DisplacedGuest;
   const successor = guest("db", "a.0", { displaced: [summary] }, on("/2"));
   expect(ids(successor, successor)).toEqual(["a.d0"]);
 });
@@ -69,6 +71,7 @@ describe("a displaced guest counts as used or not", () => {
   test.each<[string, Partial<StoredRecord>[], boolean]>([
     ["has its own files", [{}], false],
     ["has one of its disks", [on("/b", "/data")], true],
+    ["has its disk's local path on another host", [{ ...on("/b", "/data"), host: "h2" }], false],
     ["has had one of its disks", [on("/b", "/data"), {}], true],
     ["gets one of its disks later", [{}, on("/b", "/data")], true],
     ["is based on its disk", [{ disks: [disk("/b", { backing: ["/a"] })] }], false],
@@ -97,7 +100,10 @@ test.each<[string, string, FoundDisk, Partial<DisplacedGuest>, boolean]>([
   ["is a device", "h1", missing, { disks: ["/dev/vg/a"] }, false],
   ["is a network disk", "h1", missing, { disks: ["pool/a"] }, false],
 ])("a displaced guest counts as deleted or not if its disk %s", (_, self, found, change, isDeleted) => {
-  const summary = { ...(displacedBy(next, { ...first, firmware: [tpm()] })[0] as DisplacedGuest), ...change };
+  const summary = {
+    ...(displacedBy(next, { ...first, firmware: [tpm()] }, first.host)[0] as DisplacedGuest),
+    ...change,
+  };
   const ports = { self, inspectDisks: () => immediately(() => [found]) };
   expect(virtualTime().finish(remainingDisplaced(ports, guest("db", "b.1", { displaced: [summary] })))).toEqual([
     isDeleted ? { ...summary, disks: [], firmware: [] } : summary,

@@ -20,6 +20,7 @@ export function recordsIn(records: ReadonlyMap<string, StoredRecord>, displaced:
     get: (guest: string) => records.get(guest),
     withUuid: (uuid: string) => having(storeOf(records.values()).withUuid(uuid)),
     formerlyNamed: (name: string) => having(storeOf(records.values()).formerlyNamed(name)),
+    backedBy: (path: string) => having(storeOf(records.values()).backedBy(path)),
     withFirmwareAt: (path: string) => having(storeOf(records.values()).withFirmwareAt(path)),
   };
 }

@@ -42,7 +42,10 @@ export const stating = (...places: readonly string[]) => ({ policy: { stated: de
 /** Returns the last record, after each has replaced the one before. */
 export function succession(...records: readonly StoredRecord[]): StoredRecord {
   return records.reduce((last, next) =>
-    extended({ ...next, epoch: Math.max(next.epoch, last.epoch + 1) }, { displaced: displacedBy(next, last) }),
+    extended(
+      { ...next, epoch: Math.max(next.epoch, last.epoch + 1) },
+      { displaced: displacedBy(next, last, next.host) },
+    ),
   );
 }
 

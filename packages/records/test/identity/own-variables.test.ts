@@ -1,5 +1,6 @@
+import { ownVariablesPath } from "@berth/domain-xml";
 import { expect, test } from "vitest";
-import { ownVariablesPath, withOwnVariables } from "../../src/identity/own-variables.ts";
+import { withOwnVariables } from "../../src/identity/own-variables.ts";
 import type { RecordedFirmware, StoredRecord } from "../../src/state-record.ts";
 import { tpm } from "../start/fixtures.ts";
 import { storeOf } from "./fixed-ports.ts";

@@ -265,7 +265,10 @@ describe("a displaced guest", () => {
 
   test.each<[string, Partial<HostFacts>]>([
     ["its record is missing", { setAside: [] }],
-    ["its successor has used its disk", { records: [succession(first, { ...other, ...on("/b", "/a") })] }],
+    [
+      "its successor has used its disk",
+      { records: [succession(first, { ...other, host: first.host, ...on("/b", "/a") })] },
+    ],
   ])("does not return if %s", (_, change) => {
     const { renames, followed, after } = renamesOn({ ...facts, ...change });
     expect([followed()?.uuid, after(renames.takeName("db"))?.uuid]).toEqual(["b", "b"]);

@@ -77,7 +77,11 @@ describe("after a reuse of its name", () => {
 
   test.each<[string, Change, boolean]>([
     ["another guest has had its name", {}, false],
-    ["a later guest of its name has used files of it", { disks: [disk("/vm/clone"), disk("/vm/db")] }, true],
+    [
+      "a later guest of its name has used files of it",
+      { host: "h2", disks: [disk("/vm/clone"), disk("/vm/db")] },
+      true,
+    ],
   ])("a guest stays off until an operator accepts that %s", (why, successor, hasRecord) => {
     const { start, seen, world, check, forecast } = rolledBack({}, uuid, successor);
     if (!hasRecord) world.displaced.pop();

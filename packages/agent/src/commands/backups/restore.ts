@@ -15,7 +15,7 @@ import { requireLevel, writesIds } from "../../operations/member-checks.ts";
 import type { BackupAccess, FleetAccess } from "../fleet-access.ts";
 import { commandRow, idField, onGuest, type PlanContext, type PlannedCommand, planTask } from "../guest-command.ts";
 import { withDiskCaches } from "../shared/disk-cache.ts";
-import { findKeptDisks, guestHosts, RemoteGuest, refuseExisting } from "../shared/remote-guest.ts";
+import { findKeptDisks, guestHosts, keptDisksOf, RemoteGuest, refuseExisting } from "../shared/remote-guest.ts";
 import type { TaskOf } from "../shared/task-context.ts";
 import { poolHost } from "../volumes/pools.ts";
 import { requireBackups, sourceFields } from "./backup.ts";
@@ -61,7 +61,9 @@ async function plan(request: Request, { fleet, id }: PlanContext): Promise<Plann
   if (ifLost) requireLevel(6, "a restore that names no guest", await fleet.rollout());
   const backups = await requireBackups(fleet);
   const directory = backups.directory(request.from, request.key);
-  const { backup, mode, earlierDamage } = await choose(request, backups, fleet);
+  const chosen = await choose(request, backups, fleet);
+  if (chosen === undefined) return { sentences: [`warning: ${guest} has no backup of its own.`], steps: [] };
+  const { backup, mode, earlierDamage } = chosen;
   const source = { root: directory.path, uuid: backup.uuid, name: backup.name };
   const saved = await readSavedGuest(directory, backup);
   const host = await hostFor(guest, mode, backup, pool ?? Object.values(saved.pools)[0], fleet);
@@ -108,8 +110,10 @@ async function choose(request: Request, backups: BackupAccess, fleet: FleetAcces
   // A guest that has lost its record has lost its id too. A backup in doubt gets here only if it was named.
   const mayBeOwn = backups.isUnrecorded(guest) || backup.owner === null;
   const uuid = present?.identity?.uuid ?? (present?.promise.id && uuidOfId(present.promise.id));
-  if (mode === "replace" && !isOwn && !(mayBeOwn && (uuid ?? backup.uuid) === backup.uuid))
+  if (mode === "replace" && !isOwn && !(mayBeOwn && (uuid ?? backup.uuid) === backup.uuid)) {
+    if (ifLost && !mayBeOwn) return undefined;
     throw refusal(`the backup ${backup.name} is of another guest that has had the name ${guest}`, besideIt);
+  }
   const holder = mode === "add" || mode === "foreign" ? backups.nameOf(backup.uuid) : undefined;
   if (holder !== undefined) throw refusal(`the guest ${holder} has the UUID of that backup`, besideIt);
   if (mode === "replace" && request.host_class !== undefined)
@@ -206,7 +210,8 @@ async function adding(
   // A stop outlasts a deletion that keeps the disks.
   const stop = mode === "add" ? stoppedOf(await fleet.snapshot(), guest) : undefined;
   const isStopped = mode === "foreign" || (mode === "add" && saved.isStopped) || stop !== undefined;
-  const { disks: kept } = await findKeptDisks(guest, fleet);
+  const former = mode === "add" ? fleet.backups?.formerGuest(`${guest}/${guestId}`) : undefined;
+  const kept = former ? await keptDisksOf(former, fleet) : (await findKeptDisks(guest, fleet)).disks;
   const later = `\`berth start ${guestWord(guest)}\``;
   const outcome = isDown
     ? `${guest} is promised as down, as it was.`

@@ -12,12 +12,15 @@ import {
   leftDisks,
   mapDisks,
   newElement,
+  parseXml,
   withAttribute,
   withChild,
+  withDomainName,
   withFirmwareAt,
   withImageOf,
   withoutChildren,
   withoutLeftDisks,
+  writeXml,
   writtenDisks,
   writtenShares,
   type XmlElement,
@@ -126,7 +129,8 @@ function asPlainDisk(disk: XmlElement): XmlElement {
 }
 
 function withName(definition: XmlElement, name: string): XmlElement {
-  return withChild(definition, newElement("name", {}, [name]));
+  const parse = parseXml(withDomainName(writeXml(definition), name));
+  return parse.ok ? parse.root : definition;
 }
 
 const variablesPath = ({ guest, id }: Restoration) => `/var/lib/libvirt/qemu/nvram/${guest}_VARS-${id.slice(0, 8)}.fd`;

@@ -4,9 +4,9 @@ import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import type { JobStep } from "../../jobs/engine/job-schema.ts";
 import { refusal } from "../../operations/host-checks.ts";
-import { requireLevel } from "../../operations/member-checks.ts";
+import { requireLevel, writesIds } from "../../operations/member-checks.ts";
 import type { FleetAccess } from "../fleet-access.ts";
-import { commandRow, idField, onGuest, type PlanContext, type PlannedCommand } from "../guest-command.ts";
+import { commandRow, idField, onGuest, type PlanContext, type PlannedCommand, planTask } from "../guest-command.ts";
 import { asRefusal, definingHosts, findKeptDisks, guestHosts, RemoteGuest } from "../shared/remote-guest.ts";
 
 const command = onGuest("delete", {
@@ -23,6 +23,7 @@ export const deleteGuest = commandRow({
   // No promise can have a name with a slash, so the job leaves the present guest of that name alone.
   guests: ({ guest, id }) => [id === undefined ? guest : `${guest}/${id}`],
   steps: ({ disks }) => [
+    ...(disks ? [] : (["identify"] as const)),
     "retire",
     "undefine",
     ...(disks ? (["delete-volumes", "delete-disks"] as const) : []),
@@ -40,8 +41,7 @@ async function planFormer(
   const former = fleet.backups?.formerGuest(name);
   if (former === undefined || former.state === "deleted")
     throw refusal(`no former guest named ${guest} has the id ${id} and kept disks`, "See `berth get former-guests`.");
-  if (former.state !== "displaced")
-    throw refusal(`that is the last guest of its name`, `Run \`berth delete ${guestWord(guest)} --disks\`.`);
+  if (former.state === "present") throw refusal(`${guest} with that id has not been deleted, and may still run`);
   if (!disks) throw refusal(`${guest} with that id is already deleted`, "Add --disks to delete its kept disks.");
   const [{ self }, { up }] = [await fleet.snapshot(), await guestHosts(fleet)];
   const remote = new RemoteGuest(name, up.find((host) => versionHost(host) === former.host) ?? self, fleet);
@@ -63,28 +63,48 @@ async function planRemoval(guest: RemoteGuest, foreign: boolean | undefined) {
 
 async function planDelete(
   { guest: name, disks = false, foreign_volumes: foreign }: z.infer<typeof command.request>,
-  { fleet }: PlanContext,
+  { fleet, id }: PlanContext,
 ): Promise<PlannedCommand> {
   // Nothing may be shut down unless every reachable host can say when its definition is gone.
   const defining = await definingHosts(name, fleet).catch(asRefusal);
   const guest = disks ? await hostOfDisks(name, defining, fleet) : undefined;
   const removal = guest && (await planRemoval(guest, foreign));
   const { away: without } = await guestHosts(fleet);
+  const { backups } = fleet;
+  const followsAnother = backups?.guest(name) && backups.idOf(name) === undefined && backups.hasEarlierGuest(name);
+  const first = followsAnother && !disks ? await planFirstRecord(name, id, fleet) : undefined;
+  const later = `\`berth delete ${guestWord(name)} --disks\``;
   return {
-    host: guest?.host,
+    host: (guest ?? first)?.host,
     sentences: [
       `${name} is shut down now, and every host removes its definition.`,
       ...(removal?.sentences ?? [
-        `Its disks are kept. \`berth delete ${guestWord(name)} --disks\` can still delete them later.`,
+        followsAnother && first === undefined
+          ? `Its disks are kept. It has never run, so ${later} will then mean an earlier guest of that name.`
+          : `Its disks are kept. ${later} can still delete them later.`,
       ]),
     ],
     steps: [
+      ...(first ? [first.step] : []),
       { kind: "retire", edit: { kind: "retire", mayBeUnpromised: disks } },
       { kind: "undefine", without },
       ...(removal?.steps ?? []),
       { kind: "forget", edit: { kind: "forget", mayBeUnpromised: true }, without },
     ],
   };
+}
+
+/** A guest that has never run has no record, so its name would stand for an earlier guest once its promise is gone. */
+async function planFirstRecord(name: string, id: string, fleet: FleetAccess) {
+  // @until 0.7.0: release 0.5.0 does not know the task.
+  if (!writesIds(await fleet.rollout())) return undefined;
+  try {
+    const remote = await RemoteGuest.find(name, fleet);
+    return { host: remote.host, step: (await planTask(remote, { kind: "identify", id })).step };
+  } catch (error) {
+    if (error instanceof AgentError) return undefined;
+    throw error;
+  }
 }
 
 async function hostOfDisks(name: string, defining: readonly string[], fleet: FleetAccess): Promise<RemoteGuest> {

@@ -62,8 +62,11 @@ function homeOf(deps: TaskDependencies, record: StateRecord): HostId | undefined
 
 /** Records that this host has deleted a guest's disks, even if the guest's home was wiped or has left the fleet. */
 export async function recordDeletion(deps: TaskDependencies, guest: GuestId): Promise<void> {
-  // A displaced guest has no record of its own that could change.
-  if (guest.includes("/")) return;
+  if (guest.includes("/")) {
+    const former = deps.backups.formerGuest(guest);
+    // A displaced guest has no record of its own that could change.
+    return former?.state === "removed" ? recordDeletion(deps, former.name) : undefined;
+  }
   const record = deps.records.get(guest);
   if (record === undefined || (record.applied && record.host === versionHost(deps.home.self)))
     return recordRemoval(deps, guest);

@@ -121,7 +121,10 @@ function recordedUses({ records, startCheck, backups }: TaskDependencies, except
     if (state === "deleted" || id === ownId) return [];
     if (record === undefined) return disks.map((place) => ({ guest, source: sourceAt(place) }));
     const sources = record.disks.flatMap(({ source, backing }) => [source, ...backing.map(sourceAt)]);
-    return [...usesIn(guest, record.xml), ...sources.map((source) => ({ guest, source }))];
+    // A displaced guest's local firmware state returns from its record.
+    const copied = state === "displaced" ? record.firmware.flatMap(({ path, shared }) => (shared ? [] : path)) : [];
+    const stated = usesIn(guest, record.xml).filter(({ source }) => !copied.includes(source.place));
+    return [...stated, ...sources.map((source) => ({ guest, source }))];
   });
 }
 

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { guestWord } from "@berth/model";
+import type { KnownGuest } from "@berth/records/identity/known-guests";
 import { disksOf } from "@berth/records/written-disks";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { NewGuest } from "../../converge/new-guest-schema.ts";
@@ -147,6 +148,13 @@ export async function findKeptDisks(guest: string, fleet: FleetAccess, builtOn?:
   const answers = (await Promise.all(up.map(ask))).flat();
   const unchecked = [...up, ...away].filter((host) => builds(host) && !answers.some((each) => each.host === host));
   return { answers, unchecked, disks: [...new Set(answers.flatMap(({ recorded }) => recorded))] };
+}
+
+/** Returns those disks of a former guest that some host has not found to be gone. */
+export async function keptDisksOf({ name, disks }: KnownGuest, fleet: FleetAccess): Promise<readonly string[]> {
+  const { answers } = await findKeptDisks(name, fleet);
+  const kept = answers.flatMap(({ recorded, displaced = [] }) => [...recorded, ...displaced]);
+  return disks.filter((disk) => kept.includes(disk));
 }
 
 /**

@@ -82,6 +82,10 @@ export class StateRecordStore {
     return this.machine.formerlyNamed(name);
   }
 
+  backedBy(path: string): readonly StoredRecord[] {
+    return this.machine.backedBy(path);
+  }
+
   withFirmwareAt(path: string): readonly StoredRecord[] {
     return this.machine.withFirmwareAt(path);
   }

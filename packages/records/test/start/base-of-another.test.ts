@@ -1,0 +1,28 @@
+import { expect, test } from "vitest";
+import { baseOfAnother } from "../../src/start/base-of-another.ts";
+import type { StoredRecord } from "../../src/state-record.ts";
+import { plainPolicy, storeOf } from "../identity/fixed-ports.ts";
+import { guest } from "../identity/identity-host.ts";
+import { disk } from "./fixtures.ts";
+import { definition } from "./starting-host.ts";
+
+const stopped = guest("base", "a.1", { off: "wanted" });
+const built = (change: Partial<StoredRecord> = {}, shared = false) =>
+  guest("copy", "b.1", {}, { disks: [disk("/b", { backing: ["/a"], shared })], ...change });
+
+test.each<[string, StoredRecord[], boolean]>([
+  ["a guest that was off", [stopped, built()], true],
+  ["a new guest", [built()], true],
+  ["a guest that fails over", [guest("base", "a.1"), built()], false],
+  ["another host's local image", [stopped, built({ host: "h2" })], false],
+  ["a shared image", [stopped, built({ host: "h2" }, true)], true],
+  [
+    "a guest that has since been flattened and renamed",
+    [stopped, built(), guest("new", "b.1", {}, { epoch: 9 })],
+    false,
+  ],
+  ["its own record under a former name", [stopped, built({ uuid: "a" })], false],
+])("a write to a backing image is refused or not: %s", (_, records, isRefused) => {
+  const ports = { ...plainPolicy, self: "h1", records: storeOf(records) };
+  expect(baseOfAnother(ports as never, "base", definition("/a")) ?? "").toMatch(isRefused ? /image of copy/ : /^$/);
+});
