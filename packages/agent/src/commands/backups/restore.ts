@@ -14,7 +14,7 @@ import { requireLevel, writesIds } from "../../operations/member-checks.ts";
 import type { BackupAccess, FleetAccess } from "../fleet-access.ts";
 import { commandRow, onGuest, type PlanContext, type PlannedCommand, planTask } from "../guest-command.ts";
 import { withDiskCaches } from "../shared/disk-cache.ts";
-import { findKeptDisks, guestHosts, RemoteGuest, refuseExisting } from "../shared/remote-guest.ts";
+import { findKeptDisks, guestHosts, keptDisksOf, RemoteGuest, refuseExisting } from "../shared/remote-guest.ts";
 import type { TaskOf } from "../shared/task-context.ts";
 import { poolHost } from "../volumes/pools.ts";
 import { requireBackups, sourceFields } from "./backup.ts";
@@ -68,6 +68,7 @@ async function plan(request: Request, { fleet, id }: PlanContext): Promise<Plann
   const chosen = await chosenBackup(backups, request);
   const { backup, earlierDamage, directory, source, isForeign } = chosen;
   const mode = await modeOf(request, chosen, backups, fleet);
+  if (mode === undefined) return { sentences: [`warning: ${guest} has no backup of its own.`], steps: [] };
   const isRefresh = isForeign && mode === "replace";
   const ifLost = isRefresh ? undefined : request.if_lost;
   const record = backups.recordOf(guest);
@@ -108,6 +109,7 @@ async function plan(request: Request, { fleet, id }: PlanContext): Promise<Plann
   };
 }
 
+/** Undefined if a restore that names no guest has found only the backups of another guest of that name. */
 async function modeOf(request: Request, chosen: ChosenBackup, backups: BackupAccess, fleet: FleetAccess) {
   const [{ guest, as, if_lost: ifLost }, { backup, isOwn, isForeign }] = [request, chosen];
   const present = backups.guest(guest);
@@ -122,8 +124,10 @@ async function modeOf(request: Request, chosen: ChosenBackup, backups: BackupAcc
   const mayBeOwn = backups.isUnrecorded(guest) || backup.owner === null;
   const uuid = present?.identity?.uuid ?? (present?.promise.id && uuidOfId(present.promise.id));
   if (isForeign) await requireRefreshable(request, backup, backups.recordOf(guest), fleet);
-  else if (!isOwn && !(mayBeOwn && (uuid ?? backup.uuid) === backup.uuid))
+  else if (!isOwn && !(mayBeOwn && (uuid ?? backup.uuid) === backup.uuid)) {
+    if (ifLost && !mayBeOwn) return undefined;
     throw refusal(`the backup ${backup.name} is of another guest that has had the name ${guest}`, besideIt);
+  }
   // The command that has made a spare copy is repeated unchanged each night.
   if (request.host_class !== undefined && !(isForeign && request.host_class === present?.promise.hostClass))
     throw refusal(`policy already says where ${guest} runs`, "Leave --host out.");
@@ -213,7 +217,8 @@ async function adding(request: Request, { fill, use }: Parts, saved: SavedGuest,
   // A stop outlasts a deletion that keeps the disks.
   const stop = mode === "add" ? stoppedOf(await fleet.snapshot(), guest) : undefined;
   const isStopped = mode === "foreign" || (mode === "add" && saved.isStopped) || stop !== undefined;
-  const { disks: kept } = await findKeptDisks(guest, fleet);
+  const former = mode === "add" ? fleet.backups?.formerGuest(`${guest}/${guestId}`) : undefined;
+  const kept = former ? await keptDisksOf(former, fleet) : (await findKeptDisks(guest, fleet)).disks;
   const later = `\`berth start ${guestWord(guest)}\``;
   const outcome = isDown
     ? `${guest} is promised as down, as it was.`
