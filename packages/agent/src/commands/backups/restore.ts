@@ -51,7 +51,7 @@ export const restore = commandRow({
   right: "policy",
   text: ({ guest, as }) => `restore ${guest}${as === undefined ? "" : ` --as ${as}`}`,
   guests: ({ guest, as }) => [as ?? guest],
-  steps: () => ["restore", "stop", "use-restored", "start", "policy"],
+  steps: () => ["restore", "check-former", "stop", "use-restored", "start", "policy", "delete-copy"],
   async plan(request, context) {
     const { kind: _, guest: __, undo, ...others } = request;
     if (undo && Object.values(others).some((value) => value !== undefined))
