@@ -15,7 +15,7 @@ const noDeadline = { deadlineMs: Number.POSITIVE_INFINITY };
 /** Returns a path that AppArmor opens to this guest alone, as it does those of a migration. */
 export async function transientSocket(uri: string, guest: string, key: string): Promise<string> {
   await using connection = await connect(uri, {});
-  return pathFor(connection, guest, key);
+  return await pathFor(connection, guest, key);
 }
 
 async function pathFor(connection: Connection, guest: string, key: string): Promise<string> {
