@@ -33,8 +33,12 @@ test("an undone restore brings the disks and snapshots back, on every host, and 
   await backups.berth("move db --yes");
   await backups.berth("restore db --undo --yes");
   expect(await backups.blocksOf("db")).toEqual(["1 2 0", "1 0 3"]);
+  const hostOfDb = async () => (await backups.site.locate("db")).host?.name;
+  const released = await hostOfDb();
   await backups.berth("release db --yes");
+  await expect.poll(hostOfDb, soon).not.toBe(released);
   await backups.runs("db");
+  await expect.poll(() => backups.berth("snapshot revert db precaution --dry-run"), soon).toBeDefined();
   await backups.berth("snapshot revert db precaution --yes");
   expect(await backups.blocksOf("db")).toEqual(["1 2 0", "1 0 0"]);
   expect(await backups.findings()).not.toContain("POLICY_DRIFTED");
