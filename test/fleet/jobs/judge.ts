@@ -58,8 +58,11 @@ async function followAdvice(site: Site, { guest }: Trial): Promise<void> {
 /** The guest must be in the state that its job reports. After an operator's command, either state is legal. */
 function mismatch(trial: Trial, found: Observation): string | false {
   const results = (["done", "undone"] as const).filter((result) => [result, "failed"].includes(trial.job?.state ?? ""));
+  // A job that changes only backups stores no intent, so it is undone after a fault even if it has had its effect.
+  const { "last backup": achieved } = trial.done;
+  const effect = achieved !== undefined && found["last backup"] === achieved && { "last backup": achieved };
   const lists = results.map((result) => [
-    ...differences(found, trial[result]),
+    ...differences(found, { ...trial[result], ...effect }),
     ...(found.mark === undefined || legalMarks(trial, result).includes(Number(found.mark))
       ? []
       : [`the block that the guest wrote during the job holds ${found.mark}`]),
