@@ -103,7 +103,7 @@ test("a former guest does not return on a disk on which another was built, and i
   await backups.berth("delete shop --yes");
   await backups.berth("delete copy --disks --yes");
 
-  await backups.berth("clone db shop --down");
+  await backups.berth("clone db shop --down --host h2|h3");
   await backups.berth(`delete shop --id ${id} --disks --yes`);
   await backups.site.sh(`test ! -e ${disk}`);
   expect(await backups.refusal(`restore shop --id ${id} --kept-disks --as old --yes`)).toContain("no former guest");
@@ -114,7 +114,7 @@ test("a former guest does not return on a disk on which another was built, and i
 test("a guest that has never run remains the last of its name after its deletion", async () => {
   await backups.berth("delete shop --yes");
   const [kept] = (await former("shop")).at(-1)?.kept_disks ?? [];
-  await backups.berth("clone db shop --down");
+  await backups.berth("clone db shop --down --host h2|h3");
   await backups.berth("delete shop --yes");
   await backups.berth("delete shop --disks --yes");
   await backups.site.sh(`test -e ${kept}`);

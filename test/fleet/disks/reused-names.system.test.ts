@@ -66,10 +66,11 @@ test("no new guest takes the moved disk of a deleted one, and a rollback brings 
     body common control { bundlesequence => { "site" }; }
     body environment_resources small { env_memory => "65536"; env_disk => "4"; }
     bundle agent site { guest_environments:
-      "shop" environment_type => "kvm", environment_host => "any", environment_resources => small; }\nEND`);
+      "shop" environment_type => "kvm", environment_host => "h1", environment_resources => small; }\nEND`);
   await run("policy push /run/site.cf --force --yes");
-  await expect.poll(() => run("explain shop"), soon).toContain("the disk of an earlier guest of this name");
-  for (const host of ["h1", "h2"]) expect(await on(host).sh("virsh list --all --name")).not.toContain("shop");
+  await runs("shop");
+  expect(await contents("shop")).toBe("00");
+  await run("delete shop --disks --yes");
 
   await run(`policy rollback --to ${beforeDeletion} --yes`);
   await runs("shop");

@@ -40,7 +40,9 @@ export function shellOf(host: () => FleetHost) {
     pidOf: (guest: string) => sh(`cat /run/libvirt/qemu/${guest}.pid`),
     async runs(guest: string) {
       const phase = async () => (await host().snapshot()).claims.guests.find((each) => each.guest === guest)?.phase;
-      await vi.waitFor(async () => expect(await phase()).toBe("running"), soon);
+      await vi
+        .waitFor(async () => expect(await phase()).toBe("running"), soon)
+        .catch(async () => expect.fail(await run(`explain ${guest}`)));
     },
   };
 }

@@ -116,7 +116,7 @@ export const areas: Readonly<Record<string, Area>> = {
   backups: {
     sources: [...inAgent("commands", "jobs"), "packages/records/src/backups/", "packages/storage/src/backups/"],
     suites: ["backups"],
-    gate: ["test/fleet/backups/{backups,confirmations,restores,storage}.system.test.ts"],
+    gate: ["test/fleet/backups/{backups,confirmations,handwritten-identities,restores,storage}.system.test.ts"],
   },
   lifetime: {
     sources: inPackages("agent", "claims", "cli", "dead-man", "fleet", "host-policy", "planner", "records", "storage"),
