@@ -119,3 +119,25 @@ test("a guest that has never run remains the last of its name after its deletion
   await backups.berth("delete shop --disks --yes");
   await backups.site.sh(`test -e ${kept}`);
 });
+
+test("a guest returns without the disk that was detached while it was off, and a restore then leaves it off", async () => {
+  await backups.create("inn");
+  await backups.berth("attach inn --disk 2M");
+  await expect.poll(() => backups.images("inn"), soon).toHaveLength(2);
+  const [first, detached] = await backups.images("inn");
+  await backups.berth("stop inn --yes");
+  await backups.berth("detach inn --disk vdb --yes");
+  await backups.berth("delete inn --yes");
+  const [inn] = await former("inn");
+  await backups.berth(`restore inn --id ${inn?.id} --kept-disks --as pub --host h2|h3 --yes`);
+  await backups.berth("set pub --up");
+  await backups.runs("pub");
+  expect(await backups.images("pub")).toEqual([first]);
+
+  await backups.berth("backup create pub");
+  await backups.berth("stop pub --yes");
+  await backups.berth("rename pub bar");
+  expect(await backups.berth("restore bar --yes")).toContain("It stays off");
+  await backups.berth("delete bar --disks --yes");
+  await backups.site.sh(`test -e ${detached}`);
+});

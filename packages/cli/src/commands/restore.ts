@@ -67,20 +67,16 @@ async function restore(text: string | undefined, options: Options, session: Sess
   if (text === undefined) return restoreAll(request, options, session);
   const guest = parseGuest(text);
   // The job's own pushes would otherwise each print an outcome.
-  const { host, steps } = await runJob(
-    { ...request, guest },
-    { ...options, output: "table" },
-    session,
-    async (plan) => {
-      if (!options.dryRun)
-        await (keptDisks || plan.steps[1] === "policy" ? confirmAction : confirmLoss)([], options, session);
-    },
-  );
+  const job = await runJob({ ...request, guest }, { ...options, output: "table" }, session, async (plan) => {
+    if (!options.dryRun)
+      await (keptDisks || plan.steps[1] === "policy" ? confirmAction : confirmLoss)([], options, session);
+  });
   if (options.dryRun) return;
   session.note(`${as ?? guest} is restored.`);
-  if (steps.includes("start")) await awaitStart(guest, options.timeout, await connect(options, session), session);
+  if (job.steps.includes("start"))
+    await awaitStart({ guest, id: job.id }, options.timeout, await connect(options, session), session);
   await printOutcomes(
-    [{ act: "restore", target: `guest/${as ?? guest}`, outcome: "done", details: { host } }],
+    [{ act: "restore", target: `guest/${as ?? guest}`, outcome: "done", details: { host: job.host } }],
     options,
     session,
   );

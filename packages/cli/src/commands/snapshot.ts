@@ -74,9 +74,10 @@ async function change(
       await (action === "revert" ? confirmLoss : confirmAction)([], options, session);
   };
   const command = { kind: `${action}-snapshot`, guest: guestName, name } as const;
-  const { host, steps } = await runJob(command, { ...options, timeout: "5m" }, session, confirm);
+  const { id, host, steps } = await runJob(command, { ...options, timeout: "5m" }, session, confirm);
   if (options.dryRun === true) return;
-  if (steps.includes("start")) await awaitStart(guestName, "5m", await connect(options, session), session);
+  if (steps.includes("start"))
+    await awaitStart({ guest: guestName, id }, "5m", await connect(options, session), session);
   session.note(
     action === "revert" ? `${guestName} is back at ${name}.` : `The snapshot ${name} of ${guestName} is ${action}d.`,
   );

@@ -1,5 +1,5 @@
 import type { AgentClient } from "@berth/agent/api/client";
-import { jobOperatorPrefix } from "@berth/agent/status/items/job-items";
+import { jobOperatorPrefix, shortId } from "@berth/agent/status/items/job-items";
 import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions } from "../core/agent-session.ts";
@@ -73,9 +73,15 @@ export function whyKeptDown(copies: readonly GuestItem[]): string | undefined {
   return copies.some((copy) => copy.protected || isUp(copy)) ? undefined : "no policy promises it";
 }
 
-/** Waits for a guest whose stop a job has lifted, unless an operator or policy keeps it off. */
-export async function awaitStart(guest: string, timeout: string, client: AgentClient, session: Session): Promise<void> {
-  const isStopped = ({ stopped }: GuestItem) => stopped !== undefined && !stopped.by.startsWith(jobOperatorPrefix);
+/** Waits for a guest whose stop the job has lifted, unless another stop or the policy keeps it off. */
+export async function awaitStart(
+  { guest, id }: { guest: string; id: string },
+  timeout: string,
+  client: AgentClient,
+  session: Session,
+): Promise<void> {
+  const isStopped = ({ stopped }: GuestItem) =>
+    stopped !== undefined && !stopped.by.startsWith(jobOperatorPrefix + shortId({ id }));
   const isDone = (copies: readonly GuestItem[]) =>
     copies.some(isUp) || copies.some(isStopped) || whyKeptDown(copies) !== undefined;
   const timeoutSeconds = parsePeriod("--timeout", timeout);

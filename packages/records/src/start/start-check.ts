@@ -429,7 +429,7 @@ export class StartCheck {
     const untilMs = ports.nowMs() + refusalWatchMs;
     if (obstacle === undefined) this.#refused.delete(guest);
     else this.#refused.set(guest, { xml, recorded: record?.xml, stated: ports.statedXml(guest), untilMs });
-    return { obstacle: obstacle?.why ?? baseOfAnother(ports, guest, xml) };
+    return { obstacle: obstacle?.why ?? (yield* baseOfAnother(ports, guest, xml)) };
   }
 
   /**

@@ -1,14 +1,21 @@
 import { expect, test } from "vitest";
 import { baseOfAnother } from "../../src/start/base-of-another.ts";
 import type { StoredRecord } from "../../src/state-record.ts";
+import { immediately } from "../../src/task.ts";
 import { plainPolicy, storeOf } from "../identity/fixed-ports.ts";
-import { guest } from "../identity/identity-host.ts";
+import { guest, succession } from "../identity/identity-host.ts";
 import { disk } from "./fixtures.ts";
-import { definition } from "./starting-host.ts";
+import { definition, startingHost } from "./starting-host.ts";
 
 const stopped = guest("base", "a.1", { off: "wanted" });
 const built = (change: Partial<StoredRecord> = {}, shared = false) =>
   guest("copy", "b.1", {}, { disks: [disk("/b", { backing: ["/a"], shared })], ...change });
+
+function obstacle(records: readonly StoredRecord[], displaced: readonly StoredRecord[] = [], is = "present") {
+  const inspectDisks = () => immediately(() => [{ status: { is } }]);
+  const ports = { ...plainPolicy, self: "h1", records: storeOf(records, displaced), inspectDisks };
+  return startingHost().finish(baseOfAnother(ports as never, "base", definition("/a")));
+}
 
 test.each<[string, StoredRecord[], boolean]>([
   ["a guest that was off", [stopped, built()], true],
@@ -21,8 +28,17 @@ test.each<[string, StoredRecord[], boolean]>([
     [stopped, built(), guest("new", "b.1", {}, { epoch: 9 })],
     false,
   ],
-  ["its own record under a former name", [stopped, built({ uuid: "a" })], false],
+  [
+    "its own record under a former name",
+    [stopped, guest("old", "a.1", {}, { ...built(), guest: "old", uuid: "a", extension: { id: "a.1" } })],
+    false,
+  ],
 ])("a write to a backing image is refused or not: %s", (_, records, isRefused) => {
-  const ports = { ...plainPolicy, self: "h1", records: storeOf(records) };
-  expect(baseOfAnother(ports as never, "base", definition("/a")) ?? "").toMatch(isRefused ? /image of copy/ : /^$/);
+  expect(obstacle(records) ?? "").toMatch(isRefused ? /image of .*copy/ : /^$/);
+});
+
+test("a former guest's disk is protected after its name has gone to another, until it is deleted", () => {
+  const records = [stopped, succession(built(), guest("copy", "c.1"))];
+  expect(obstacle(records, [built()])).toContain("an earlier guest named copy");
+  expect(obstacle(records, [built()], "missing")).toBeUndefined();
 });

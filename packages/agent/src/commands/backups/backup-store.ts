@@ -1,7 +1,7 @@
 /** This host's access to the backup directory and to the recovery key. */
 
 import type { GuestId, HostId } from "@berth/claims";
-import { withDomainName } from "@berth/domain-xml";
+import { mapDisks, parseXml, withDomainName, writeXml } from "@berth/domain-xml";
 import { firstKey } from "@berth/host-policy/creation-tag";
 import { isSharedPath } from "@berth/host-policy/shared-path";
 import type { GuestPromise } from "@berth/model";
@@ -145,7 +145,12 @@ export class BackupStore {
   /** Returns the definition with which a former guest would return under a name. */
   returningXml({ state, record }: KnownGuest, name: GuestId): string | undefined {
     const own = record && state === "displaced" ? withOwnVariables(this.#deps.records, record, name) : record;
-    return own && withDomainName(own.xml, name);
+    const parse = parseXml(own?.xml ?? "");
+    if (!parse.ok) return undefined;
+    // A guest that is off loses a detached disk only at its next start.
+    const detached = own?.disks.filter(({ source }) => own.extension?.detached?.includes(source.place)) ?? [];
+    const kept = mapDisks(parse.root, (disk, target) => (detached.some((each) => each.target === target) ? [] : disk));
+    return withDomainName(writeXml(kept), name);
   }
 
   /** Reads a directory, and says whose each backup is. @param uuid limits the result to one UUID */

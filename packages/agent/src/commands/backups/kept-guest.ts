@@ -34,7 +34,7 @@ export async function planReturn(request: Request, { fleet }: PlanContext): Prom
   const start = stoppedOf(await fleet.snapshot(), name) ? ` and \`berth start ${guestWord(name)}\` start` : " starts";
   return {
     sentences: [
-      `${name} returns on ${former.disks.join(", ")}, without the tags of its former promise.`,
+      `${name} returns on ${former.disks.filter((disk) => !former.record?.extension?.detached?.includes(disk)).join(", ")}, without the tags of its former promise.`,
       `It is promised as down. \`berth set ${guestWord(name)} --up\`${start} it.`,
     ],
     steps: [{ kind: "policy", edit }],

@@ -67,10 +67,18 @@ async function planDelete(
 ): Promise<PlannedCommand> {
   // Nothing may be shut down unless every reachable host can say when its definition is gone.
   const defining = await definingHosts(name, fleet).catch(asRefusal);
+  const { backups } = fleet;
+  const unpromised = (await fleet.guests()).find(
+    (each) => each.name === name && each.promised === null && each.state === "running",
+  );
+  if (disks && unpromised !== undefined)
+    throw refusal(
+      `the policy does not promise ${name}, which still runs on ${unpromised.host}`,
+      "If it has another name there, shut it down and delete it by that name. Otherwise import it first.",
+    );
   const guest = disks ? await hostOfDisks(name, defining, fleet) : undefined;
   const removal = guest && (await planRemoval(guest, foreign));
   const { away: without } = await guestHosts(fleet);
-  const { backups } = fleet;
   const followsAnother = backups?.guest(name) && backups.idOf(name) === undefined && backups.hasEarlierGuest(name);
   const first = followsAnother && !disks ? await planFirstRecord(name, id, fleet) : undefined;
   const later = `\`berth delete ${guestWord(name)} --disks\``;
@@ -78,6 +86,11 @@ async function planDelete(
     host: (guest ?? first)?.host,
     sentences: [
       `${name} is shut down now, and every host removes its definition.`,
+      ...(removal?.steps.every(({ paths = [] }) => paths.length === 0) && backups?.hasEarlierGuest(name)
+        ? [
+            `warning: No disk is deleted. \`berth get former-guests\` lists earlier guests, and a renamed one has its new name.`,
+          ]
+        : []),
       ...(removal?.sentences ?? [
         followsAnother && first === undefined
           ? `Its disks are kept. It has never run, so ${later} will then mean an earlier guest of that name.`
