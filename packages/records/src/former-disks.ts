@@ -8,10 +8,17 @@ import { type StateRecord, storageOf } from "./state-record.ts";
  * does not tell a deletion from a dropped promise. It counts only where a running domain cannot be an outdated copy,
  * because the domain would be adopted.
  * @param domainUuid the UUID of this host's domain of that name
+ * @param wasRenamed whether the guest has a record under a later name
  */
-export function formerGuest(record: StateRecord, self: HostId, domainUuid = record.uuid): FormerGuest | undefined {
+export function formerGuest(
+  record: StateRecord,
+  self: HostId,
+  domainUuid = record.uuid,
+  wasRenamed = false,
+): FormerGuest | undefined {
   const { guest, uuid, host, firmware, extension } = record;
   if (extension?.off === "deleted") return { guest, ending: "deletion" };
+  if (wasRenamed && domainUuid !== uuid) return { guest, ending: "abandonment" };
   if (extension?.off !== "removed") return undefined;
   const isCurrent = host === versionHost(self) || [...storageOf(record), ...firmware].every(({ shared }) => shared);
   return isCurrent || domainUuid !== uuid ? { guest, ending: "abandonment" } : undefined;

@@ -74,7 +74,7 @@ test("each of the two is restored, although their TPM state has one path", async
   expect(await markOf("vault")).toBe("one");
 });
 
-test("a renamed guest keeps its variables, also when virsh gives its former name to another domain", async () => {
+test("a renamed guest keeps its variables, also when virsh gives its former name to a domain that is then imported", async () => {
   await promise("app", "third");
   await mark("app", "own");
   await backups.berth("stop app --yes");
@@ -82,7 +82,13 @@ test("a renamed guest keeps its variables, also when virsh gives its former name
   await backups.startOutside("app", "", "uefi");
   const outside = (script: string) => backups.site.owner.libvirtd.run("sh", "-ec", script);
   expect((await outside(`head -c 3 ${variablesOf("app")}`)).stdout).not.toBe("own");
-  await outside(`printf new | dd of=${variablesOf("app")} conv=notrunc; virsh destroy app`);
+  await outside(`printf new | dd of=${variablesOf("app")} conv=notrunc`);
+  const pid = () => outside("cat /run/libvirt/qemu/app.pid").then(({ stdout }) => stdout);
+  const before = await pid();
+  await expect.poll(() => backups.berth("import app --host h2 --push"), soon).toBeDefined();
+  await expect.poll(() => backups.berth("explain app"), soon).toContain("h2 owns it");
+  await backups.runs("app");
+  expect(await pid()).toBe(before);
   for (const _ of ["first start", "after the policy was applied"]) {
     await backups.berth("start crm");
     await backups.runs("crm");
@@ -122,9 +128,10 @@ test("a guest that has never run remains the last of its name after its deletion
 
 test("a guest returns without the disk that was detached while it was off, and a restore then leaves it off", async () => {
   await backups.create("inn");
+  const own = await backups.images("inn");
   await backups.berth("attach inn --disk 2M");
-  await expect.poll(() => backups.images("inn"), soon).toHaveLength(2);
-  const [first, detached] = await backups.images("inn");
+  await expect.poll(() => backups.images("inn"), soon).toHaveLength(own.length + 1);
+  const detached = (await backups.images("inn")).find((image) => !own.includes(image));
   await backups.berth("stop inn --yes");
   await backups.berth("detach inn --disk vdb --yes");
   await backups.berth("delete inn --yes");
@@ -132,7 +139,7 @@ test("a guest returns without the disk that was detached while it was off, and a
   await backups.berth(`restore inn --id ${inn?.id} --kept-disks --as pub --host h2|h3 --yes`);
   await backups.berth("set pub --up");
   await backups.runs("pub");
-  expect(await backups.images("pub")).toEqual([first]);
+  expect(await backups.images("pub")).toEqual(own);
 
   await backups.berth("backup create pub");
   await backups.berth("stop pub --yes");

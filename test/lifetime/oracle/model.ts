@@ -61,6 +61,8 @@ export interface Guest {
   takenOverBy?: string;
   isStopped?: boolean;
   isPinned?: boolean;
+  /** Its image was away while it ran. The kernel shows such a file of a share as deleted even after its return. */
+  hasMissedImage?: boolean;
   /** It has not run since the fleet was rebuilt, so it may wait for `accept-data`. */
   isUnproven?: boolean;
   /** Every host has lost the record of a deleted guest of its name, so it may wait for `accept-data`. */
@@ -346,6 +348,7 @@ export class Model {
       isBuilt && host === undefined && /has not run in this fleet yet|has no definition yet/,
       // A rollback may have given it a disk, which is not attached during a hold.
       this.held.has(name) && /only at its next start/,
+      guest.hasMissedImage && /was removed, and only the running/,
       hasLostHome && /start the guest once/,
       isUnproven && /berth accept-data/,
       snapshotHost && /has no snapshot|libvirt does not list/,

@@ -143,6 +143,7 @@ async function restoreAllWithoutImages(at: Context) {
   for (const file of files)
     if (isRestored) rmSync(hidden(file));
     else renameSync(hidden(file), file);
+  if (runs(at) && !isRestored) model.guest(guest).hasMissedImage = true;
   if (!isRestored) return undefined;
   for (const file of files) model.deletable.add(file);
   checkChoice({ ...at, plan }, {});

@@ -42,3 +42,8 @@ test.each<[string, StoredRecord | undefined, string | undefined, boolean]>([
 ])("a promised guest continues on recorded disks or not if %s", (_, held, promisedUuid, expected) => {
   expect(hasRecordedDisks(held, promisedUuid)).toBe(expected);
 });
+
+test("a renamed guest has left its former name to another domain, but not to a copy of itself", () => {
+  const endings = ["other", uuid].map((domain) => formerGuest(off("stopped"), "h2", domain, true)?.ending);
+  expect(endings).toEqual(["abandonment", undefined]);
+});

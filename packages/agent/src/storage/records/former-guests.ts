@@ -61,7 +61,10 @@ export class FormerGuests implements Service {
     const { home, domains, records, protocol } = this.#deps;
     const guests = names
       .flatMap((guest) => records.get(guest) ?? [])
-      .flatMap((record) => formerGuest(record, home.self, domains.byName.get(record.guest)?.uuid) ?? []);
+      .flatMap((record) => {
+        const wasRenamed = records.formerlyNamed(record.guest).some(({ uuid }) => uuid === record.uuid);
+        return formerGuest(record, home.self, domains.byName.get(record.guest)?.uuid, wasRenamed) ?? [];
+      });
     if (guests.length > 0) protocol.handle({ kind: "former-guests", guests });
   }
 
