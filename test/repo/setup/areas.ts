@@ -117,7 +117,7 @@ export const areas: Readonly<Record<string, Area>> = {
     sources: [...inAgent("commands", "jobs"), "packages/records/src/backups/", "packages/storage/src/backups/"],
     suites: ["backups", "backup-contents"],
     gate: [
-      "test/fleet/backups/{backups,confirmations,increments,restores,storage}.system.test.ts",
+      "test/fleet/backups/{backups,confirmations,handwritten-identities,increments,restores,storage}.system.test.ts",
       "packages/storage/test/backups/writer.system.test.ts",
     ],
   },

@@ -63,19 +63,15 @@ async function restore(text: string | undefined, options: Options, session: Sess
   if (text === undefined) return restoreAll(request, options, session);
   const guest = parseGuest(text);
   // The job's own pushes would otherwise each print an outcome.
-  const { host, steps } = await runJob(
-    { ...request, guest },
-    { ...options, output: "table" },
-    session,
-    async (plan) => {
-      if (!options.dryRun)
-        await (keptDisks || plan.steps[1] === "policy" ? confirmAction : confirmLoss)([], options, session);
-    },
-  );
+  const job = await runJob({ ...request, guest }, { ...options, output: "table" }, session, async (plan) => {
+    if (!options.dryRun)
+      await (keptDisks || plan.steps[1] === "policy" ? confirmAction : confirmLoss)([], options, session);
+  });
   if (options.dryRun) return;
+  const { host, steps } = job;
   if (steps.length > 0) session.note(undo ? `The restore of ${guest} is undone.` : `${as ?? guest} is restored.`);
   if (steps.includes("start") && !steps.includes("delete-copy"))
-    await awaitStart(guest, options.timeout, await connect(options, session), session);
+    await awaitStart({ guest, id: job.id }, options.timeout, await connect(options, session), session);
   await printOutcomes(
     [
       {
