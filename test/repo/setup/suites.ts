@@ -30,18 +30,12 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   },
   "backup-contents": {
     description: "the files in a backup through libguestfs, the boot of a backup, and the undoing of a restore",
-    files: [
-      "test/fleet/backups/{files,undo}.system.test.ts",
-      "packages/storage/test/backups/guest-files.system.test.ts",
-    ],
+    files: ["test/fleet/backups/contents/*.system.test.ts", "packages/storage/test/backups/guest-files.system.test.ts"],
     needs: ["libvirt", "fuse", "agent-guest", "guestfish"],
   },
   backups: {
     description: "backups and restores of guests, and the rebuild of a fleet that has lost every machine and disk",
-    files: [
-      "test/fleet/backups/{absences,backups,confirmations,identities,increments,lookalikes,restores,storage,worst-day}.system.test.ts",
-      "packages/storage/test/backups/writer.system.test.ts",
-    ],
+    files: ["test/fleet/backups/*.system.test.ts", "packages/storage/test/backups/writer.system.test.ts"],
     needs: ["libvirt", "fuse", "virtnbdbackup"],
   },
   bench: {

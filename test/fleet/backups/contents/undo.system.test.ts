@@ -1,9 +1,9 @@
 /** `berth restore --undo` and `berth backup test`. The tests build on each other. */
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { nasPath } from "../../support/fleet/fleet-host.ts";
-import { agentGuestFiles } from "../../support/linux-guest/agent-guest.ts";
-import { timeoutMs } from "../jobs/site.ts";
-import { BackupSite, directory, soon } from "./site.ts";
+import { nasPath } from "../../../support/fleet/fleet-host.ts";
+import { agentGuestFiles } from "../../../support/linux-guest/agent-guest.ts";
+import { timeoutMs } from "../../jobs/site.ts";
+import { BackupSite, directory, soon } from "../site.ts";
 
 let backups: BackupSite;
 
