@@ -25,7 +25,7 @@ import type { AppliedDefinition, NormalizedDefinition } from "./applied-definiti
 import { compareDefinition, xmlToDefine } from "./definition-comparison.ts";
 import { volumeDrift } from "./disk-drift.ts";
 import type { PlanFailure, PolicyDrift } from "./plan-types.ts";
-import { taggedDevices, withDeviceChanges } from "./tagged-devices.ts";
+import { statedTags, taggedDevices, withDeviceChanges, withoutUntaggedDisks } from "./tagged-devices.ts";
 
 export interface GuestDefinitions {
   readonly inactive: string | undefined;
@@ -127,9 +127,14 @@ function compare(
   if ("code" in devices) return { ok: false, failure: devices };
   // A tag that is ignored because of a typing error must not remove its device.
   const statedBefore = complete || promise.buildProblem !== undefined ? undefined : applied?.stated;
-  const tagged = withDeviceChanges(devices, statedBefore, observed);
-  const wanted = complete ? specRoot(promise) : partialDefinition(promise, observed, tagged.devices);
-  if ("code" in wanted) return { ok: false, failure: wanted };
+  const spec = complete ? specRoot(promise) : undefined;
+  if (spec !== undefined && "code" in spec) return { ok: false, failure: spec };
+  // A former guest returns with a stated definition, and may have lost a tagged disk since its last run.
+  const tagged =
+    spec !== undefined && promise.id !== undefined && active === undefined && statedTags(applied?.stated)
+      ? withoutUntaggedDisks(spec, applied?.stated, observed)
+      : withDeviceChanges(devices, statedBefore, observed);
+  const wanted = spec ?? partialDefinition(promise, observed, tagged.devices);
   const conflict = complete ? uuidFailure(wanted, promise.name, domain.uuid) : undefined;
   if (conflict !== undefined) return { ok: false, failure: conflict };
   if (reading?.refused !== undefined) return { ok: false, failure: definitionRejected(promise.name, reading.refused) };

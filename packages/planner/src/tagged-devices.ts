@@ -2,6 +2,7 @@
 import {
   type DefinitionEdit,
   devicesIn,
+  disksByTarget,
   editDefinition,
   type GuestDisk,
   guestDisks,
@@ -58,6 +59,15 @@ export function withDeviceChanges(
     devices: devicesIn(to),
     drift: drift.map(({ what }) => ({ what, remedy: "state the current source and format in its libvirt_device tag" })),
   };
+}
+
+/** Removes the disks that tags have given a guest, and that the definition which replaces those tags does not state. */
+export function withoutUntaggedDisks(spec: XmlElement, statedBefore: string | undefined, observed: XmlElement) {
+  const earlier = taggedDevices({ name: "", devices: statedTags(statedBefore) ?? [] });
+  const isStated = (device: XmlElement) =>
+    [...disksByTarget(domainOf([device])).keys()].every((target) => disksByTarget(spec).has(target));
+  const changes = withDeviceChanges("code" in earlier ? [] : earlier.filter(isStated), statedBefore, observed);
+  return { ...changes, drift: [] };
 }
 
 /** Returns the device tags in a `statedText`. Undefined for the text of a guest with `env_spec`. */
