@@ -254,7 +254,9 @@ export class RecordExchange {
     const logProblem = (text: string) => ports.log({ level: "warning", code: "DEFINITION", text, guest });
     const held = ports.records.get(guest);
     // Ignore guests that are not promised. The record is requested again if a later policy names the guest.
-    const isWanted = !this.#isHypervisor || ports.isPromised(guest) || this.renames.mayBeRenamed(record);
+    const names = [guest, ...(held ? [] : ports.records.formerlyNamed(guest).map((each) => each.guest))];
+    const isWanted =
+      !this.#isHypervisor || names.some((name) => ports.isPromised(name)) || this.renames.mayBeRenamed(record);
     // The home may be lost before then, and an outdated record would keep a new guest of the name from starting.
     const isDeletionOfHeld = held !== undefined && record.extension?.off === "deleted";
     if (!isWanted && !isDeletionOfHeld) return;

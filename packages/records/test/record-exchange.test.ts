@@ -156,6 +156,13 @@ describe("a received record", () => {
     expect(records.get("other")).toEqual(kept);
   });
 
+  it("of a promised guest's former name is asked for and kept, because it tells of earlier guests", () => {
+    const { exchange, records } = exchangeOn("h2", [record({ extension: { formerNames: ["other"] } })]);
+    expect(exchange.renames.formerNames(["db1"])).toEqual(["other"]);
+    exchange.onNotice("h1", noticeOf(record({ guest: "other" })));
+    expect(records.get("other")).toBeDefined();
+  });
+
   it.each([
     ["deleted", true, 2],
     ["removed", true, 1],

@@ -17,6 +17,7 @@ export type BackupAccess = Pick<
   | "idOf"
   | "formerGuest"
   | "returningXml"
+  | "userOfDisks"
   | "hasEarlierGuest"
   | "recordOf"
   | "isUnrecorded"

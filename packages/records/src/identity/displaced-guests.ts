@@ -7,9 +7,9 @@ import type { FoundDisk } from "../disks.ts";
 import { knownPlaces } from "../former-disks.ts";
 import type { DiskPorts } from "../ports.ts";
 import { type DisplacedGuest, firstAndLast } from "../record-extension.ts";
-import { idOf, type StateRecord, storageOf } from "../state-record.ts";
+import { idOf, type RecordedDisk, type StateRecord, storageOf } from "../state-record.ts";
 import type { Task } from "../task.ts";
-import { displacedOf } from "./known-guests.ts";
+import { displacedOf, type KnownGuest } from "./known-guests.ts";
 
 type InspectionPorts = Pick<DiskPorts, "inspectDisks"> & { readonly self: HostId };
 type Successor = Pick<StateRecord, "uuid" | "disks" | "firmware" | "extension">;
@@ -41,6 +41,16 @@ export function displacedBy(next: Successor, last: StateRecord | undefined, host
 /** Whether a later guest has written to a file of the displaced one. */
 export function wasUsed(summary: DisplacedGuest): boolean {
   return summary.wasUsed ?? (summary.version === undefined && summary.intactOn === "no host");
+}
+
+/** Versions do not order guests of different names, so the times at which they have left a file do. */
+export function laterUserOf(former: KnownGuest, guests: readonly KnownGuest[]): KnownGuest | undefined {
+  const leftMs = ({ record }: KnownGuest, place: string) => record?.extension?.keptMs?.[place];
+  const hasUsed = (other: KnownGuest, { source: { place }, shared }: RecordedDisk) => {
+    if (!former.disks.includes(place) || !(shared || other.host === former.host)) return false;
+    return other.state === "present" || (leftMs(other, place) ?? 0) > (leftMs(former, place) ?? 0);
+  };
+  return guests.find((other) => other.id !== former.id && other.record?.disks.some((disk) => hasUsed(other, disk)));
 }
 
 function summaryOf(record: StateRecord): DisplacedGuest {

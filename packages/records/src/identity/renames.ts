@@ -60,14 +60,18 @@ export class Renames {
     return !isPromised && guestsNamed(ports, name)[0]?.name !== name;
   }
 
-  /** The former names of these guests, under which a peer may have a newer record. */
+  /** The former names of these guests, under which a peer may have a newer record, or one that tells of earlier guests. */
   formerNames(guests: readonly GuestId[]): readonly GuestId[] {
     const { records } = this.#ports;
     const wanted = new Set(guests);
     const isFormer = (record: StateRecord | undefined) =>
       wanted.has(this.successorOf(record) ?? "") ||
       (record?.extension?.displaced !== undefined && this.#otherNames(record).some((name) => wanted.has(name)));
-    return records.guests.filter((name) => isFormer(records.get(name)));
+    const lacking = guests.flatMap((guest) => records.get(guest)?.extension?.formerNames ?? []);
+    return [
+      ...records.guests.filter((name) => isFormer(records.get(name))),
+      ...lacking.filter((name) => !records.get(name)),
+    ];
   }
 
   /** Makes the copies that these names' records call for. */

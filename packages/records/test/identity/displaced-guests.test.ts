@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { FoundDisk } from "../../src/disks.ts";
-import { displacedBy, remainingDisplaced, wasUsed } from "../../src/identity/displaced-guests.ts";
+import { displacedBy, laterUserOf, remainingDisplaced, wasUsed } from "../../src/identity/displaced-guests.ts";
 import type { DisplacedGuest } from "../../src/record-extension.ts";
 import type { StoredRecord } from "../../src/state-record.ts";
 import { immediately } from "../../src/task.ts";
@@ -108,4 +108,20 @@ test.each<[string, string, FoundDisk, Partial<DisplacedGuest>, boolean]>([
   expect(virtualTime().finish(remainingDisplaced(ports, guest("db", "b.1", { displaced: [summary] })))).toEqual([
     isDeleted ? { ...summary, disks: [], firmware: [] } : summary,
   ]);
+});
+
+test.each<[string, string, object, boolean]>([
+  ["is promised", "present", {}, true],
+  ["has left it later", "removed", { extension: { keptMs: { "/a": 9 } } }, true],
+  ["has left it earlier", "removed", { extension: { keptMs: { "/a": 1 } } }, false],
+  ["has another disk", "present", on("/b"), false],
+  ["has the path on another host", "present", { host: "h2" }, false],
+  ["has it on shared storage", "present", { host: "h2", disks: [disk("/a", { shared: true })] }, true],
+])("a guest of another name that %s has used a kept disk or not", (_, state, change, hasUsed) => {
+  const former = { id: "a.1", host: "h1", disks: ["/a"], record: guest("db", "a.1", { keptMs: { "/a": 5 } }) };
+  const record = { ...guest("web", "b.1", {}, on("/a")), ...change };
+  const other = { id: "b.1", host: record.host, state, record };
+  expect(laterUserOf(former as never, [{ ...former, state: "present" }, other] as never)).toBe(
+    hasUsed ? other : undefined,
+  );
 });

@@ -8,6 +8,7 @@ import type { GuestPromise } from "@berth/model";
 import { withOwners } from "@berth/records/backups/backup-owners";
 import type { Catalog } from "@berth/records/backups/catalog";
 import type { BackupChoice } from "@berth/records/backups/restore-rules";
+import { laterUserOf } from "@berth/records/identity/displaced-guests";
 import type { KnownGuest } from "@berth/records/identity/known-guests";
 import { withOwnVariables } from "@berth/records/identity/own-variables";
 import { idOf } from "@berth/records/state-record";
@@ -140,6 +141,15 @@ export class BackupStore {
     if (part === undefined) return undefined;
     const found = this.#deps.startCheck.formerGuests().filter((each) => each.name === guest && each.id.includes(part));
     return found.length === 1 ? found[0] : found.find(({ id }) => id === part);
+  }
+
+  /** Returns a guest that has run on a disk of this former guest since. */
+  userOfDisks(former: KnownGuest): GuestId | undefined {
+    const { records, startCheck } = this.#deps;
+    return laterUserOf(
+      former,
+      records.guests.flatMap((name) => startCheck.guestsNamed(name)),
+    )?.name;
   }
 
   /** Returns the definition with which a former guest would return under a name. */

@@ -20,7 +20,7 @@ export type IdentityCheck = Pick<
 
 export interface IdentityDependencies extends Pick<HostContext, "config" | "policy"> {
   readonly startCheck: IdentityCheck;
-  readonly records: Pick<RecordStore, "get" | "withFirmwareAt">;
+  readonly records: Pick<RecordStore, "get" | "guests" | "withFirmwareAt">;
 }
 
 /** Until a guest has a record, its `id` is its tag or a placeholder. */

@@ -26,6 +26,12 @@ export async function planReturn(request: Request, { fleet }: PlanContext): Prom
   if (former.state === "present")
     throw refusal(`${guest} has left the policy without a deletion, and may still run`, "Use `berth import`.");
   await refuseExisting(name, fleet);
+  const user = backups.userOfDisks(former);
+  if (user !== undefined)
+    throw refusal(
+      `${user} has used a disk of that guest since`,
+      "Restore it from a backup instead, without --kept-disks.",
+    );
   const holder = backups.nameOf(former.uuid);
   if (holder !== undefined)
     throw refusal(`${holder} has the UUID of that guest`, `Delete ${holder} first, or restore a backup with --as.`);
