@@ -4,7 +4,6 @@
  * images before the comparison, and the difference is reported as drift. Only a change of that disk's source in policy
  * moves the disk.
  */
-import { extname } from "node:path/posix";
 import {
   backingChain,
   childNamed,
@@ -181,7 +180,7 @@ function withKeptFirmware(definition: XmlElement, wanted: XmlElement, inactive: 
     const { kind, path = now.path } = firmwareLocations(definition).find((each) => each.kind === now.kind) ?? now;
     const isLeft = left.some(({ target, source }) => target === kind && source === path);
     // libvirt derives an unstated path from the name, and its ending from the format.
-    const isDerived = !statesVariablesPath(wanted) && extname(path) === extname(now.path);
+    const isDerived = !statesVariablesPath(wanted) && path.split(".").at(-1) === now.path.split(".").at(-1);
     const isKept = isLeft || (kind === "nvram" && (isDerived || isOwnVariablesPath(now.path, path)));
     return isKept && path !== now.path ? withFirmwareAt(result, kind, now.path) : result;
   }, definition);

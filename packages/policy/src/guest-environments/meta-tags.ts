@@ -91,7 +91,7 @@ const table = [
     "berth_disk_file",
     [
       "a file name that ends with .qcow2",
-      "The disk of `env_disk` has this name instead of NAME.qcow2, which another guest of that name has or had.",
+      "The disk of `env_disk` has this name instead of NAME.qcow2, which another guest of that name has or had. Two promises cannot have the same one.",
     ],
   ],
   [
