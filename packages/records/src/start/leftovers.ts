@@ -49,7 +49,9 @@ export function leftoversOf(ports: LeftoverPorts, guest: GuestId): Leftovers {
   const superseded = conflicting.filter((domain) => {
     if (domain.name === guest)
       return formerUuids.includes(domain.uuid) || (held?.uuid === domain.uuid && !isHome) || isOthers(domain);
-    if (record === undefined || !formerNames.includes(domain.name)) return false;
+    // A guest that returns to a name before it has changed keeps its record of that name.
+    const hasReturned = ports.records.formerlyNamed(guest).some((at) => at.guest === domain.name && at.uuid === uuid);
+    if (record === undefined || !(formerNames.includes(domain.name) || hasReturned)) return false;
     const meaning = ports.wantedState(domain.name) === "running" ? meaningOf(ports, domain.name) : undefined;
     return meaning?.is !== "known" || meaning.guest.id !== idOf(record);
   });
