@@ -50,7 +50,16 @@ export function withDeviceChanges(
   const unchanged = { definition: observed, differences: [] };
   if (devices.length + (tags?.length ?? 0) === 0) return { ...unchanged, devices, drift: [] };
   const before = earlier === undefined || "code" in earlier ? undefined : domainOf(earlier);
-  const { inPolicy, inEarlier, drift } = keptImages(domainOf(devices), before, observed);
+  // The built disk has no tag. Without it, a tag for the image that it has left would look like a change of its target.
+  const isTagged = (target: string) =>
+    [before, domainOf(devices)].some((each) => !each || disksByTarget(each).has(target));
+  const untagged = [...disksByTarget(observed)].flatMap(([target, disk]) => (isTagged(target) ? [] : disk));
+  const withUntagged = (definition: XmlElement) => domainOf([...devicesIn(definition), ...untagged]);
+  const { inPolicy, inEarlier, drift } = keptImages(
+    withUntagged(domainOf(devices)),
+    before && withUntagged(before),
+    observed,
+  );
   const [from, to] = [before && inEarlier(before), inPolicy(domainOf(devices))];
   return {
     ...(from === undefined
