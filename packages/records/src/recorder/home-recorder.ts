@@ -297,6 +297,9 @@ export class HomeRecorder {
     if (inactive === undefined) return yield* this.#withoutDefinition(held, { off, detached }, deletedVolumes);
     const uuid = uuidIn(inactive);
     if (uuid !== held.uuid && uuid !== (ports.promisedUuid(guest) ?? uuid)) return extended(held, { off });
+    // `virsh domrename` has given the name to a known guest, whose record follows it once the policy does.
+    const isOthers = ports.records.withUuid(uuid).some((other) => other.guest !== guest && other.uuid === uuid);
+    if (uuid !== held.uuid && isOthers) return extended(held, { off });
     const isRedefined = uuid !== held.uuid && this.#statesNewUuid(guest);
     // The domain may be that of the name's next guest, which gets its record when it starts.
     if (!isMeant && !isRedefined && held.extension?.off !== "deleted") return extended(held, { off });

@@ -3,7 +3,7 @@
  * A guest's registers are deleted only when no host has any trace of the guest (docs/protocol.md, "Retention").
  */
 
-import { type GuestId, versionHost } from "@berth/claims";
+import { type GuestId, isRecordCurrent, versionHost } from "@berth/claims";
 import { sourceAt } from "@berth/records/disks";
 import { formerGuest } from "@berth/records/former-disks";
 import { disksOf } from "@berth/records/written-disks";
@@ -62,7 +62,9 @@ export class FormerGuests implements Service {
     const guests = names
       .flatMap((guest) => records.get(guest) ?? [])
       .flatMap((record) => {
-        const wasRenamed = records.formerlyNamed(record.guest).some(({ uuid }) => uuid === record.uuid);
+        const wasRenamed = records
+          .withUuid(record.uuid)
+          .some((at) => at.guest !== record.guest && isRecordCurrent(at, record));
         return formerGuest(record, home.self, domains.byName.get(record.guest)?.uuid, wasRenamed) ?? [];
       });
     if (guests.length > 0) protocol.handle({ kind: "former-guests", guests });
