@@ -50,7 +50,7 @@ const traits = {
   "back-up": { runsAnywhere: true },
   "verify-backups": { runsAnywhere: true },
   /** Gives a guest that is off its id, unless it has one. */
-  identify: { isReversible: true, isRepeatable: true },
+  identify: { isReversible: true, isRepeatable: true, onlyChecks: true, isDeferrable: true },
   /** Defines a renamed guest under its new name. */
   "take-name": { isRepeatable: true, runsAnywhere: true },
   /** Fills new volumes from a backup. */
