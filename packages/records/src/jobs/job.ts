@@ -12,9 +12,9 @@ interface StepTraits {
   readonly runsAnywhere?: true;
   /** The step pushes a policy or waits for its effect, and does nothing else. */
   readonly isPolicyOnly?: true;
-  /** The step only checks a file, and changes nothing. */
+  /** The step changes neither the guest nor a file of it. */
   readonly onlyChecks?: true;
-  /** Without a quorum the step can be left out, because the guest's first start does its work. */
+  /** A plan can leave the step out, and then needs no quorum. The guest's first start does its work. */
   readonly isDeferrable?: true;
   /** The step stops, starts or deletes the guest, which a hold forbids. */
   readonly changesPower?: true;
