@@ -63,7 +63,7 @@ export class Gate {
         .on("error", () => {})
         .once("line", (line) => {
           const message: StepMessage = JSON.parse(line);
-          const trace = this.#traces.get(message.guest.replace(/^test\//, ""));
+          const trace = this.#traces.get(message.guest);
           if (trace === undefined) socket.destroy();
           else trace.receive(message, socket);
         });
