@@ -1,137 +1,111 @@
 /**
- * `npm run bench -- --case backups` backs up and restores a running guest of a real fleet. qemu-img and borg do the
- * same work on the same host, with the same disk and target directory.
+ * `npm run bench -- --case backups` backs up and restores a running guest of a real fleet. borg, restic, virtnbdbackup
+ * and release 0.5.0 do the same work, with the same data and the same kind of storage.
  */
-import { readFileSync } from "node:fs";
 import { loadavg } from "node:os";
-import { blockBytes, Site } from "../fleet/jobs/site.ts";
 import { nasPath } from "../support/fleet/fleet-host.ts";
-import { until } from "../support/until.ts";
+import { installReleasedCheckout, releases } from "../support/released-checkout.ts";
+import { BackupBench, type Cost } from "./backup-site.ts";
 import type { Target } from "./figures.ts";
 import { markdown } from "./markdown.ts";
-import { sum } from "./plateau.ts";
 import { bySize, type Size } from "./size.ts";
-import { cpuSecondsOf } from "./usage.ts";
 
-interface Cost {
-  readonly wallSeconds: number;
-  /** Of every process on the guest's host, including QEMU and libvirtd. */
-  readonly cpuSeconds: number;
-  /** The largest resident memory of the host's agent. */
-  readonly agentMib: number;
-}
-
-const disk = `${nasPath}/db-0.raw`;
 const peers = `${nasPath}/peers`;
-const clustersPerChange = 4;
-const patienceMs = 1_800_000;
+const settings = `export BORG_REPO=${peers}/borg BORG_BASE_DIR=${peers} RESTIC_REPOSITORY=${peers}/restic RESTIC_PASSWORD=none RESTIC_CACHE_DIR=${peers}/cache`;
+const borg = (archive: string) => fromExport(`borg create -C zstd --chunker-params fixed,4194304 ::${archive} -`);
+const restic = fromExport("restic backup --stdin");
+const virtnbdbackup = (level: string) =>
+  `virtnbdbackup --noprogress --domain db --level ${level} --output ${peers}/virtnbd --socketfile /var/lib/libvirt/qemu/peer.socket 2>&1`;
 
 export async function benchBackups(size: Size): Promise<readonly Target[]> {
   const [mib, load] = [bySize(size, 32, 512, 4096), loadavg()[0]?.toFixed(1)];
-  const command = { name: "db", line: "", achieves: {}, disks: ["raw"] } as const;
-  await using site = await Site.start(
-    ["db", "small"].map((guest) => ({ guest, command })),
-    { isPinned: true },
-  );
-  const sh = (script: string) => site.owner.libvirtd.run("bash", "-eo", "pipefail", "-c", script);
-  const berth = (line: string) => measure(site, () => site.berth(`${line} --timeout 30m`));
-  // The script's parent is outside the host, whose processes therefore do not account for its time.
-  const peer = async (script: string): Promise<Cost> => {
-    let times = "";
-    const cost = await measure(site, async () => {
-      times = (await sh(`{ ${script}\n} >/dev/null; times`)).stdout;
-    });
-    const seconds = [...times.matchAll(/(\d+)m([\d.]+)s/g)].map(
-      ([, minutes, rest]) => 60 * Number(minutes) + Number(rest),
-    );
-    return { ...cost, cpuSeconds: cost.cpuSeconds + sum(seconds) };
-  };
-  const backupsOf = async (guest: string) => (await site.agent().backupList({ guest })).items;
-  // The agent verifies a guest's first backup at once, which must not slow the next measurement.
-  const verified = (guest: string) =>
-    until(
-      "the first backup is verified",
-      async () => (await backupsOf(guest))[0]?.state === "verified",
-      patienceMs,
-      500,
-    );
-
-  await site.berth("stop db --yes");
-  // Base64 of random bytes compresses to three quarters.
-  await sh(`mkdir ${peers}
-    for part in $(seq ${Math.ceil(mib / 64)}); do openssl rand -base64 ${48 << 20}; done >${disk}
-    truncate -s ${mib}M ${disk}; sync`);
-  await site.berth("start db");
-  await site.setUpBackups();
-  const small = await berth("backup create small");
-  await verified("small");
-
-  const convert = await peer(
-    `qemu-img convert -U -c -o compression_type=zstd -f raw -O qcow2 ${disk} ${peers}/full; sha256sum ${peers}/full`,
-  );
-  await sh("sync");
-  const full = await berth("backup create db");
-  await verified("db");
-  await sh(`${borgSettings}; borg init -e none; ${borgBackup("first")}; sync`);
-
-  const clusters = (mib * 2 ** 20) / blockBytes;
-  const changes = Math.ceil(clusters / 100 / clustersPerChange);
-  for (let index = 0; index < changes; index++)
-    await site.write("db", 0, 1 + (index % 255), Math.floor((index * clusters) / changes), clustersPerChange);
-  const borg = await peer(`${borgSettings}; ${borgBackup("second")}`);
-  const increment = await berth("backup create db");
-  const [first, second] = await backupsOf("db");
-  const storedBytes = Number((await sh(`du -sb ${second?.path}`)).stdout.split("\t")[0]);
-
-  await site.berth("stop db --yes");
-  const convertBack = await peer(`sha256sum ${peers}/full; qemu-img convert -O raw ${peers}/full ${peers}/raw`);
-  await sh(`rm ${peers}/raw; sync`);
-  const restore = await berth(`restore db --backup ${first?.name} --yes`);
-
+  const [own, earlier] = [await measureOwn(mib), await measureRelease(mib)];
+  const { full, increment, scan, restore, small, sparse, verification, others } = own;
   const costs = {
-    "`berth backup create`, full": full,
-    "`qemu-img convert -c` and `sha256sum`": convert,
-    "`berth backup create`, increment": increment,
-    "`nbdcopy` into `borg create`, second archive": borg,
-    "`berth restore`": restore,
-    "`sha256sum` and `qemu-img convert`": convertBack,
-    "`berth backup create`, 1 MiB": small,
+    "Full backup": full,
+    "Full backup, release 0.5.0": earlier.full,
+    Increment: increment,
+    ...Object.fromEntries(Object.entries(others).map(([name, cost]) => [`Increment, ${name}`, cost])),
+    "Increment after a restart": scan,
+    "Increment of 32 MiB on 4 GiB": small,
+    "Increment of 32 MiB on 2 TiB": sparse,
+    "Verification of the full backup": verification,
+    Restore: restore,
+    "Restore, release 0.5.0": earlier.restore,
   };
-  const rows = Object.entries(costs).map(([what, { wallSeconds, cpuSeconds, agentMib }]) => [
+  const rows = Object.entries(costs).map(([what, cost]) => [
     what,
-    ...[wallSeconds, cpuSeconds, agentMib].map((value) => value.toFixed(1)),
+    cost.wallSeconds.toFixed(2),
+    cost.cpuSeconds.toFixed(2),
   ]);
-  process.stdout.write(markdown([`${mib} MiB`, "seconds", "CPU seconds", "agent, MiB"], rows));
+  process.stdout.write(markdown([`${mib} MiB`, "seconds", "CPU seconds"], rows));
   process.stdout.write(`One run each; load before ${load}.\n`);
   const ratio = (what: string, limit: number, seen: number, unit: string) => ({ what, limit, seen, unit });
+  const cpu = (what: string, limit: number, cost: Cost, peer: Cost, name: string) =>
+    ratio(`CPU time of ${what}`, limit, cost.cpuSeconds / peer.cpuSeconds, `x ${name}`);
+  const [, amount, unit = ""] = /It has read ([\d.]+)(\w)/.exec(increment.output) ?? [];
   return [
-    ratio("size of the increment", 1.2, storedBytes / (changes * clustersPerChange * blockBytes), "x changed"),
-    ratio("CPU time of the increment", 1, increment.cpuSeconds / borg.cpuSeconds, "x borg"),
-    ratio("time of the full backup", 1.5, full.wallSeconds / convert.wallSeconds, "x qemu-img"),
-    ratio("time of the restore", 1.5, restore.wallSeconds / convertBack.wallSeconds, "x qemu-img"),
-    ratio("the agent's memory", 1.1, Math.max(full.agentMib, increment.agentMib) / small.agentMib, "x a disk of 1 MiB"),
+    cpu("the increment", 0.25, increment, others.borg, "borg"),
+    cpu("the increment", 0.15, increment, others.restic, "restic"),
+    cpu("the increment", 1.5, increment, others.virtnbdbackup, "virtnbdbackup"),
+    ratio("bytes read for it", 1.1, (Number(amount) * 1024 ** "BKMG".indexOf(unit)) / own.changedBytes, "x changed"),
+    ratio("bytes stored for it", 0.15, increment.bytes / own.borgBytes, "x borg"),
+    cpu("the increment after a restart", 0.7, scan, others.borg, "borg"),
+    ratio("time of the full backup", 0.6, full.wallSeconds / earlier.full.wallSeconds, "x 0.5.0"),
+    cpu("the restore", 0.7, restore, earlier.restore, "0.5.0"),
+    cpu("the increment of 2 TiB", 2, sparse, small, "4 GiB"),
   ];
 }
 
-const borgSettings = `export BORG_REPO=${peers}/borg BORG_BASE_DIR=${peers}`;
+async function measureOwn(mib: number) {
+  await using bench = await BackupBench.start({ db: [mib, mib], small: [4096, 32], sparse: [2 << 20, 32] });
+  const incrementOf = async (guest: string) => {
+    await bench.backUp(guest);
+    await bench.change(guest, 32);
+    return bench.backUp(guest);
+  };
+  const [small, sparse] = [await incrementOf("small"), await incrementOf("sparse")];
+  const full = await bench.backUp("db");
+  const verification = await bench.berth("backup verify db");
+  await bench.peer(
+    `mkdir ${peers}; ${settings}; borg init -e none; restic init; ${borg("first")}; ${restic}; ${virtnbdbackup("full")}`,
+  );
+  const changedBytes = await bench.change("db", mib);
+  const stored = async () => Number.parseInt(await bench.sh(`du -sb ${peers}/borg`), 10);
+  const before = await stored();
+  const increment = await bench.backUp("db");
+  const others = {
+    virtnbdbackup: await bench.peer(virtnbdbackup("inc")),
+    borg: await bench.peer(`${settings}; ${borg("second")}`),
+    restic: await bench.peer(`${settings}; ${restic}`),
+  };
+  const borgBytes = (await stored()) - before;
+  await bench.sh(`rm -r ${peers}`);
+  // A guest loses its bitmap with its process, as in a failover.
+  for (const line of ["stop db --yes", "start db"]) await bench.site.berth(line);
+  await bench.change("db", mib);
+  const scan = await bench.backUp("db");
+  const restore = await restoreOf(bench, full.name);
+  return { full, increment, scan, restore, small, sparse, verification, others, changedBytes, borgBytes };
+}
 
-/** Reads libvirt's pull-mode export, as Berth does. */
-function borgBackup(archive: string): string {
-  const [socket, scratch] = ["/var/lib/libvirt/qemu/borg.socket", "/var/lib/libvirt/qemu/borg.scratch"];
+async function measureRelease(mib: number) {
+  await using bench = await BackupBench.start({ db: [mib, mib] }, installReleasedCheckout(releases.latest));
+  const full = await bench.backUp("db");
+  return { full, restore: await restoreOf(bench, full.name) };
+}
+
+async function restoreOf(bench: BackupBench, backup: string): Promise<Cost> {
+  await bench.site.berth("stop db --yes");
+  return bench.berth(`restore db --backup ${backup} --yes`);
+}
+
+/** Gives a tool the disk from libvirt's pull-mode export, as Berth reads it. */
+function fromExport(tool: string): string {
+  const [socket, scratch] = ["/var/lib/libvirt/qemu/peer.socket", "/var/lib/libvirt/qemu/peer.scratch"];
   return `echo "<domainbackup mode='pull'><server transport='unix' socket='${socket}'/>
       <disks><disk name='vda' type='file'><scratch file='${scratch}'/></disk></disks></domainbackup>" >${peers}/export.xml
     virsh backup-begin db ${peers}/export.xml
-    nbdcopy 'nbd+unix:///vda?socket=${socket}' - | borg create -C zstd --chunker-params fixed,4194304 ::${archive} -
+    nbdcopy 'nbd+unix:///vda?socket=${socket}' - | ${tool}
     virsh domjobabort db; while virsh backup-dumpxml db; do sleep 0.1; done`;
-}
-
-async function measure(site: Site, work: () => Promise<unknown>): Promise<Cost> {
-  const status = `/proc/${site.owner.daemon("agent").pid}/status`;
-  const residentMib = () => Number(/^VmRSS:\s*(\d+)/m.exec(readFileSync(status, "utf8"))?.[1]) / 1024;
-  let agentMib = residentMib();
-  const sampling = setInterval(() => (agentMib = Math.max(agentMib, residentMib())), 100);
-  const [startMs, cpuBefore] = [performance.now(), cpuSecondsOf([site.owner])];
-  await work().finally(() => clearInterval(sampling));
-  const wallSeconds = (performance.now() - startMs) / 1_000;
-  return { wallSeconds, cpuSeconds: cpuSecondsOf([site.owner]) - cpuBefore, agentMib };
 }

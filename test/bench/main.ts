@@ -6,6 +6,7 @@ import { parseArgs } from "node:util";
 import { buildBundle } from "../../packages/cli/build/bundle.ts";
 import { exitOnHelp } from "../repo/script-help.ts";
 import { benchAvailability } from "./availability.ts";
+import { benchBackupMemory } from "./backup-memory.ts";
 import { benchBackups } from "./backups.ts";
 import { benchBaseline } from "./baseline.ts";
 import { benchChecks } from "./checks.ts";
@@ -75,6 +76,7 @@ if (
 if (
   [
     "availability",
+    "backup-memory",
     "backups",
     "baseline",
     "converge",
@@ -124,8 +126,8 @@ try {
   }
   if (values.only === "availability" && !(await benchAvailability(values.rows, values["on-isolated"], values.networks)))
     process.exitCode = 1;
-  if (values.only === "backups") {
-    targets.push(...(await benchBackups(size)));
+  if (values.only === "backups" || values.only === "backup-memory") {
+    targets.push(...(await (values.only === "backups" ? benchBackups : benchBackupMemory)(size)));
     process.stdout.write(`${renderTargets(targets)}\n${machine}\n`);
   }
   if (values.only === "baseline") targets.push(...(await benchBaseline(values.checkout, rounds ?? runs)));

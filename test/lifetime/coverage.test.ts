@@ -37,9 +37,9 @@ test("each command of the CLI is drawn or exempted", async () => {
     );
   expectCovered(namesIn(await buildProgram(session, () => true)), stepKinds.flatMap(commandsOf), {
     [changesNothing]: `status, get, describe, explain, events, peers, config show, config check, version, audit,
-      snapshot list, backup list, pool volumes, console, check, fmt, plan, policy status, policy pull, policy diff, policy log,
-      promises, classes, fleet members, token list, keys show, doctor, debug bundle, notify, language-server, man-page,
-      completion`,
+      snapshot list, backup list, backup ls, backup copy, pool volumes, console, check, fmt, plan, policy status,
+      policy pull, policy diff, policy log, promises, classes, fleet members, token list, keys show, doctor,
+      debug bundle, notify, language-server, man-page, completion`,
     "It is for DRBD resources outside pools.": "mark-replica",
     "It is another name for a command that is drawn.": "forget, witness, keys export, keys import",
     "It runs on every host throughout a sequence.": "agent, dead-man, hook",

@@ -67,7 +67,8 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     claimant#failures confirmations#contested context#awaitedHosts context#moving dead-man#frozen dead-man#watched
     holdback#bystanders holdback#freezing holdback#guests
     dead-man-runner#guests dead-man-runner#processes dead-man.log departures#inProgress departures#manual
-    backup-scheduler#firstSeenMs disk-exports#abandoned disk-exports#backups disk-exports#open exports
+    backup-guests.json first-seen#times
+    disk-exports#abandoned disk-exports#backups disk-exports#open exports
     direct-streams disk-access#reviews disk-access#warnings disk-keeper#releaseAfterMs fleet-details#entries
     fleet-pass#guests fleet.lock former-firmware#cleared freed-disks#guests freed-disks#pending
     guest-controller#awaitingDeadMan guest-networks#askingAgent guest-networks#awaitingAgent guest-networks#reading

@@ -43,41 +43,6 @@ export async function showSnapshots(guest: string): Promise<void> {
   }
 }
 
-export async function showBackups(guest: string): Promise<void> {
-  const open = (label: string, ...command: Parameters<typeof confirmCommand>) =>
-    button(label, () => {
-      shown.close();
-      confirmCommand(...command);
-    });
-  const list = element("div", { role: "status" }, "Loading…");
-  const create = open("Back up now", `Back up ${guest}`, () => job("back-up", ["backup", "create"], guest));
-  const shown = dialog(`Backups of ${guest}`, [list], [create]);
-  shown.showModal();
-  try {
-    const text = await berth({ words: ["backup", "list", "--output=json"], operands: [guest] }, { err: "message" });
-    const backups: { name: string; created_at: string; state: string }[] = JSON.parse(text).items;
-    const rows = backups.reverse().map(({ name, created_at, state }) => {
-      const restore = open(
-        "Restore",
-        `Restore ${guest}`,
-        () => job("restore", ["restore", `--backup=${name}`], guest),
-        [{ name: "--as", label: "As a copy named", placeholder: "None: the guest itself is replaced" }],
-      );
-      restore.disabled = state === "damaged";
-      return element(
-        "p",
-        { className: "actions" },
-        element("b", {}, new Date(created_at).toLocaleString()),
-        state,
-        restore,
-      );
-    });
-    list.replaceChildren(...(rows.length === 0 ? [`${guest} has no backups.`] : rows));
-  } catch (error) {
-    list.textContent = messageOf(error);
-  }
-}
-
 export function cancelJob(id: string): void {
   const status = element("p", { role: "status" }, "The job is undone if that is still safe, and otherwise continues.");
   const cancel = button("Cancel the job", async () => {

@@ -85,6 +85,7 @@ export async function changeGuest(guest: string): Promise<void> {
     { name: "--memory", label: "Memory", placeholder: "Unchanged, or such as 4G" },
     { name: "--cpus", label: "CPUs", placeholder: "Unchanged" },
     { name: "--disk", label: "Disk size", placeholder: "Unchanged, or such as 50G, +10G or vdb=100G" },
+    { name: "--backup-every", label: "Backup period", placeholder: "Unchanged, or from 15m to 24h" },
     ...(await poolField("Unchanged")),
   ]);
 }

@@ -1,7 +1,8 @@
 /** Shows the agent's own status page inside Cockpit, and adds the buttons that the user may use. */
 import { followTheme, keepFresh } from "@berth/agent/api/page/script";
-import { cancelJob, migrate, showBackups, showSnapshots } from "./actions.ts";
+import { cancelJob, migrate, showSnapshots } from "./actions.ts";
 import { findAccess, needsRoot, read } from "./agent.ts";
+import { showBackups, showFormerGuests } from "./backups.ts";
 import { confirmCommand } from "./command-dialog.ts";
 import { openDisplay, openSerial } from "./consoles.ts";
 import { button, element } from "./elements.ts";
@@ -33,6 +34,7 @@ const jobActions: Readonly<Record<string, readonly [kind: string, open: (name: s
   Delete: ["delete", deleteGuest],
   Snapshots: ["create-snapshot", showSnapshots],
   Backups: ["back-up", showBackups],
+  "Former guests": ["restore", showFormerGuests],
 };
 const rootActions = Object.entries(jobActions).flatMap(([name, [kind]]) => (needsRoot(kind) ? name : []));
 const actions: Readonly<Record<string, (name: string) => unknown>> = {
@@ -47,7 +49,7 @@ const actions: Readonly<Record<string, (name: string) => unknown>> = {
 
 /** A button carries its meaning in attributes, because a refresh patches it into the existing document. */
 function actionButton(name: string, value: string): HTMLElement {
-  const ariaLabel = `${name} ${value}`;
+  const ariaLabel = name === "Former guests" ? name : `${name} ${value}`;
   return Object.assign(name === "Create" ? button(ariaLabel, null, "primary") : button(name, null), {
     name,
     value,

@@ -22,6 +22,7 @@ export * from "./guest-identity.ts";
 export * from "./guest-state.ts";
 export * from "./host-capabilities.ts";
 export * from "./host-needs.ts";
+export * from "./isolated-definition.ts";
 export {
   hasLeftItsDisk,
   leftDisks,

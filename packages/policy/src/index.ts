@@ -48,7 +48,7 @@ export {
 } from "./guest-environments/build-tags.ts";
 export { contradictionOf, environmentKey } from "./guest-environments/contradiction.ts";
 export { dependenciesOf } from "./guest-environments/dependencies.ts";
-export { parseMetaTag } from "./guest-environments/meta-tags.ts";
+export { backupPeriodMs, parseMetaTag } from "./guest-environments/meta-tags.ts";
 export { isIntactKey, isPublicKey } from "./guest-environments/public-key.ts";
 export { addressBits, addressProblem, isInSubnet } from "./guest-environments/static-addresses.ts";
 export { canonify } from "./hard-classes/canonify.ts";

@@ -66,6 +66,21 @@ export interface DisplacedGuest {
   readonly intactOn: "any host" | "its host" | "no host";
 }
 
+/** The last restore of a guest, or the last undoing of one. */
+export interface LastRestore {
+  readonly job: string;
+  /** The disks that the guest got, by target. */
+  readonly disks: Readonly<Record<string, string>>;
+  /** The host that keeps the state which the guest had before, and the images that it had written to. */
+  readonly former?: { readonly host: string; readonly places: readonly string[]; readonly wasUsed?: true };
+  /** Set until the copy of another fleet's guest runs. `modifiedMs` has the time of each restored file. */
+  readonly spare?: {
+    readonly backup: string;
+    readonly series: string;
+    readonly modifiedMs: Readonly<Record<string, number>>;
+  };
+}
+
 export interface RecordExtension {
   /** Read it with `idOf`. */
   readonly id?: string;
@@ -113,6 +128,7 @@ export interface RecordExtension {
   readonly formerUuids?: readonly string[];
   /** The first and the most recent ones. Releases up to 0.4.0 add none, and keep the list only for the same guest. */
   readonly displaced?: readonly DisplacedGuest[];
+  readonly lastRestore?: LastRestore;
   readonly formerNames?: readonly string[];
   /** The record is a copy of the one with this name, and the guest has not run under its new name yet. */
   readonly renamedFrom?: string;

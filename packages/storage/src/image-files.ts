@@ -13,6 +13,8 @@ export interface ImageFile {
   readonly parts?: Readonly<Record<string, unknown>>;
   /** Further arguments that a tool needs to open the image. */
   readonly options?: readonly string[];
+  /** Set for an export. */
+  readonly nbd?: { readonly socket: string; readonly name: string };
 }
 
 type OnProgress = (fraction: number) => void;
@@ -46,7 +48,7 @@ export function nameOf(image: ImageFile): string {
 /** QEMU 10 decodes the socket in an `nbd+unix://` address twice, and QEMU 7 once, so no such address is used. */
 export function nbdImage(socket: string, name = ""): ImageFile {
   const file = { driver: "nbd", server: { type: "unix", path: socket }, export: name };
-  return { path: jsonName({ driver: "raw", file }), format: "raw" };
+  return { path: jsonName({ driver: "raw", file }), format: "raw", nbd: { socket, name } };
 }
 
 /**
@@ -177,7 +179,7 @@ export function copyInto(
   const rate = bytesPerSecond === undefined ? [] : ["-r", String(bytesPerSecond)];
   const options = [...(from.options ?? []), ...(to.options ?? []), ...rate, ...newImageCache(to.path)];
   const images = ["-f", from.format, "-O", to.format, nameOf(from), to.path];
-  return changeImage(to.path, ["convert", "-p", ...options, "-n", "--target-is-zero", ...images], {
+  return changeImage(to.path, ["convert", "-p", "-W", "-m", "16", ...options, "-n", "--target-is-zero", ...images], {
     onProgress,
     signal,
   });

@@ -13,6 +13,10 @@ export function setStorageUser(directory: string, user: StorageUser): void {
   users.set(directory, user);
 }
 
+export function hasStorageUsers(): boolean {
+  return users.size > 0;
+}
+
 /** Returns the command unchanged unless one of its arguments is in such a directory. */
 export function asStorageUser(command: Command): Command {
   for (const [directory, user] of users)

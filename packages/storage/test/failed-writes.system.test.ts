@@ -3,7 +3,9 @@
  * @module-tag fuse
  * @module-tag loop
  */
+
 import { execFileSync } from "node:child_process";
+import type { Backup } from "@berth/records/backups/catalog";
 import { imageFiles, isMergedInto } from "@berth/storage";
 import { BackupDirectory, BackupImages, serveImage } from "@berth/storage/backups";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -26,10 +28,12 @@ async function backupIn(directory: string, from: imageFiles.ImageFile) {
   await folder.prepare("set-up");
   const imagesOf = (name: string) => new BackupImages(folder, { uuid: "guest", name });
   for (const name of ["first", "second"]) await folder.create({ uuid: "guest", name }, signal);
-  sh(`qemu-img create -f qcow2 ${imagesOf("first").imageOf("vda").path} ${bytes}`);
+  const write = (name: string, source: imageFiles.ImageFile["nbd"], base: readonly Backup[]) =>
+    imagesOf(name).write("vda", { source, diskBytes: bytes, base, since: [] }, progress);
+  const first = { uuid: "guest", name: "first", ...(await write("first", undefined, [])) } as unknown as Backup;
   return (parent?: string) => ({
     to: imagesOf("second").imageOf("vda"),
-    run: () => serveImage(from, signal, (image) => imagesOf("second").write("vda", image, parent, progress)),
+    run: () => serveImage(from, signal, ({ nbd }) => write("second", nbd, parent === undefined ? [] : [first])),
   });
 }
 
@@ -95,7 +99,7 @@ describe.each([
       const { storage, from } = mounted();
       const { to, run } = await prepare(storage.path, from);
       sh(storage.fail(fault));
-      await expect(run()).rejects.toThrow(/No space left|Input\/output error/);
+      await expect(run()).rejects.toThrow(/No space left|Input\/output error|i\/o error/i);
       sh(storage.repair());
       expect(isEqual(from, to)).toBe(false);
     });

@@ -131,10 +131,16 @@ export class BackupSite {
   /** Copies to this directory hang until the result is disposed of. */
   hangCopies(target = directory): Disposable {
     const [bin, flag] = [`${this.site.fleet.folder}/bin`, `${this.site.fleet.folder}/hangs`];
-    const wait = `case "$*" in convert*${target}* | rebase*) while [ -e ${flag} ]; do sleep 0.1; done;; esac`;
     mkdirSync(bin, { recursive: true });
     writeFileSync(flag, "");
-    writeFileSync(`${bin}/qemu-img`, `#!/bin/sh\n${wait}\nexec /usr/bin/qemu-img "$@"\n`, { mode: 0o755 });
+    // A backup's writer is started through ionice, and gets its request as its input.
+    for (const [tool, input, subject, pattern] of [
+      ["qemu-img", "", "$*", `convert*${target}*`],
+      ["ionice", "request=$(cat); exec <<END\n$request\nEND", "$request", `*'"copy"'*${target}*`],
+    ]) {
+      const wait = `case "${subject}" in ${pattern}) while [ -e ${flag} ]; do sleep 0.1; done;; esac`;
+      writeFileSync(`${bin}/${tool}`, `#!/bin/sh\n${input}\n${wait}\nexec /usr/bin/${tool} "$@"\n`, { mode: 0o755 });
+    }
     return { [Symbol.dispose]: () => rmSync(flag, { force: true }) };
   }
 

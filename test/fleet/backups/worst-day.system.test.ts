@@ -104,7 +104,10 @@ test("status reports a scheduled backup that fails", async () => {
   await backups.berth(`backup setup ${directory} --scratch=`);
 });
 
-test("another fleet restores a guest from the directory and the key, and keeps it off until it is started", async () => {
+test("another fleet keeps a copy off until it is started, and refreshes it until then", async () => {
+  await backups.berth("backup create safe");
+  const first = (await backups.list("safe")).at(-1)?.name;
+  await backups.site.write("safe", 0, 7, 1);
   await backups.berth("backup create safe");
   const [copy, key] = [`${backups.site.fleet.folder}/../carried-${process.pid}`, readFileSync(backups.keyFile)];
   using _carried = { [Symbol.dispose]: () => rmSync(copy, { recursive: true, force: true }) };
@@ -114,10 +117,16 @@ test("another fleet restores a guest from the directory and the key, and keeps i
   writeFileSync(backups.keyFile, key);
   const source = `--from ${copy} --key-file ${backups.keyFile}`;
   expect(await backups.berth(`backup list ${source}`)).toContain("safe (former)");
-  expect(await backups.berth(`restore safe ${source} --pool p --host h2|h3`)).toContain("the original may still run");
+  const take = `restore safe ${source} --pool p --host h2|h3 --yes`;
+  expect(await backups.berth(`${take} --backup ${first}`)).toContain("the original may still run");
+  expect(await backups.berth(take)).toContain("is then deleted");
+  expect(await backups.berth(`restore --all ${source}`)).toContain("safe is a copy of it already");
+  expect(await backups.site.sh("ls pool | grep -c 'safe.*qcow2$'")).toBe("1\n");
   expect(await backups.berth("get guests safe")).toContain("stopped");
   expect((await backups.site.locate("safe")).state).toBe("shutoff");
   await backups.berth("start safe");
   expect(await firmwareOfSafe()).toBe(tpmState);
-  expect(await backups.blocksOf("safe")).toEqual(["1 0 0"]);
+  await backups.berth("stop safe --yes");
+  expect(await backups.refusal(`${take} --backup ${first}`)).toContain("it has run in this fleet");
+  expect(await backups.blocksOf("safe")).toEqual(["1 7 0"]);
 });

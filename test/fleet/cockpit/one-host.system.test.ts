@@ -122,6 +122,18 @@ it("backs a guest up, and restores it", async () => {
   expect(run("virsh domblklist web2")).toContain("berth-web2-vda-");
 });
 
+it("undoes the restore, and offers a test of the backup", async () => {
+  await click("#guest [name=Backups]");
+  await click(":modal button", "Undo the last restore");
+  await proceed(/web2 returns to the disks/);
+  await succeeds("virsh domstate web2 | grep running");
+  expect(run("virsh domblklist web2")).not.toContain("berth-web2-vda-");
+  await click("#guest [name=Backups]");
+  await click(":modal button", "Test");
+  await textOf(":modal pre").toContain("boots it without a network");
+  await click(":modal [name=Close]");
+});
+
 it("brings up a clone that policy keeps down, and resets it", async () => {
   await fill("Clone", { clone: "web3", "--down": true });
   await proceed(/web3/);
@@ -143,4 +155,15 @@ it("deletes no disk that was attached after the dry run", async () => {
   await click(":modal [name=proceed]");
   await textOf(":modal").toMatch(/the plan has changed.*payroll.*The command failed/s);
   expect(run("ls /srv/payroll.qcow2; virsh domstate web3")).toMatch(/^\/srv\/payroll.qcow2\nrunning/);
+});
+
+it("restores a deleted guest from its backup", async () => {
+  await click(":modal [name=Close]");
+  expect(await once(machines.host("h1").start("berth delete web2 --disks --yes"), "exit")).toEqual([0, null]);
+  await click('[name="Former guests"]');
+  await click(":modal button", "Backups");
+  await click(":modal button", "Restore");
+  await click(":modal button", "Dry run");
+  await proceed(/web2 starts once it is restored/);
+  await succeeds("virsh domstate web2 | grep running");
 });

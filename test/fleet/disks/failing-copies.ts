@@ -51,7 +51,12 @@ export function testFailingCopies(faults: readonly StorageFault[], { isFuse }: {
       await setUpBackups(`${storage.path}/backup/${fault}`);
       await expectFailure("far", "backup create far", fault);
       await run("backup create far");
-      await write("far", 1 + faults.indexOf(fault), "1M 4M");
+      // An increment is compressed, and must still need more than the 2 MiB that the storage accepts.
+      const qemuIo = "qemu-io -d /machine/peripheral/virtio-disk0/virtio-backend";
+      await sh(`head -c 4M /dev/urandom > /run/noise; chmod 644 /run/noise
+        for line in 'write -s /run/noise 1M 4M' flush; do
+          virsh qemu-monitor-command --hmp far "${qemuIo} \\"$line\\""
+        done`);
       await expectFailure("far", "backup create far", fault);
       expect(JSON.parse(await run("backup list far -o json")).items).toHaveLength(1);
     });

@@ -1,4 +1,4 @@
-/** Each form of each command that changes a guest or its disks. `$G` is the guest. */
+/** Each form of each command that changes a guest or its disks. `$G` is the guest, and `$B` its last backup. */
 import type { Observation } from "../../differential/observe.ts";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
 
@@ -28,6 +28,7 @@ const removeOlder = {
 };
 const clone = { line: "clone $G $Gc --host h2|h3", achieves: { "clone power": "running", "clone vda": "1M: 1" } };
 const restore = { line: "restore $G --yes", history: ["backup create $G", 2], achieves: { vda: "1M: 1" } };
+const ofChain = { disks: ["raw"], history: ["backup create $G", 2, "backup create $G"] } as const;
 const newGuest = `new $G --push --image ${nasPath}/base/halt.qcow2 --ssh-key ${nasPath}/base/key.pub --disk 2M --memory 64M --cpus 1 --bridge br0 --host h2|h3`;
 
 export const commands: readonly Command[] = [
@@ -94,6 +95,14 @@ export const commands: readonly Command[] = [
   { name: "snapshot-delete-external-older-stopped", ...removeOlder, disks: ["raw"], isStopped: true },
   { name: "backup", line: "backup create $G", disks: ["qcow2", "raw"], achieves: { vda: "1M: 1" } },
   { name: "backup-stopped", line: "backup create $G", disks: ["raw"], isStopped: true, achieves: { vda: "1M: 1" } },
+  { name: "backup-full", ...ofChain, line: "backup create $G --full", achieves: { "last backup": "full" } },
+  { name: "backup-delete", ...ofChain, line: "backup delete $G $B --yes", achieves: { "last backup": "full" } },
+  {
+    name: "backup-test",
+    ...ofChain,
+    line: "backup test $G --wait 1s",
+    achieves: { vda: "1M: 2 2", "last backup": "incremental" },
+  },
   { name: "restore", ...restore, disks: ["qcow2", "raw"], stops: true },
   {
     name: "restore-stopped",
@@ -102,6 +111,14 @@ export const commands: readonly Command[] = [
     disks: ["raw"],
     firmware: "uefi",
     isStopped: true,
+  },
+  {
+    name: "restore-undo",
+    line: "restore $G --undo --yes",
+    disks: ["qcow2", "raw"],
+    history: [...restore.history, restore.line],
+    stops: true,
+    achieves: { vda: "1M: 2 2", "live images": "$G-0.qcow2 $G-1.raw" },
   },
   {
     name: "delete",

@@ -63,7 +63,7 @@ export class Gate {
         .on("error", () => {})
         .once("line", (line) => {
           const message: StepMessage = JSON.parse(line);
-          const trace = this.#traces.get(message.guest);
+          const trace = this.#traces.get(message.guest.replace(/^test\//, ""));
           if (trace === undefined) socket.destroy();
           else trace.receive(message, socket);
         });

@@ -23,6 +23,8 @@ export async function judge(round: Round, fault: Fault): Promise<void> {
     if (job?.state === "failed") await followAdvice(site, trial);
     if (command.isStopped) await site.berth(`start ${guest} --no-wait`);
   });
+  const testOf = ({ trace }: Trial) => `berth-test-${trace.id?.slice(0, 8)}`;
+  await round.eventually((trial) => site.processes.of(testOf(trial)).length > 0 && "the tested backup still runs");
   let policies = await policiesOf(site);
   const refresh = async () => {
     policies = await policiesOf(site);
@@ -30,7 +32,7 @@ export async function judge(round: Round, fault: Fault): Promise<void> {
   const check = async (trial: Trial) => {
     const { state } = await site.locate(trial.guest);
     if (state === "shutoff") return `the guest is off: ${await site.berth(`explain ${trial.guest}`)}`;
-    return mismatch(trial, await observe(site, trial.guest, policies));
+    return mismatch(trial, await observe(site, trial, policies));
   };
   await round.eventually(check, { refresh, withinMs: 30_000 });
   const strays = site.files().filter((file) => !/g\d{3}/.test(file));
@@ -56,8 +58,11 @@ async function followAdvice(site: Site, { guest }: Trial): Promise<void> {
 /** The guest must be in the state that its job reports. After an operator's command, either state is legal. */
 function mismatch(trial: Trial, found: Observation): string | false {
   const results = (["done", "undone"] as const).filter((result) => [result, "failed"].includes(trial.job?.state ?? ""));
+  // A job that changes only backups stores no intent, so it is undone after a fault even if it has had its effect.
+  const { "last backup": achieved } = trial.done;
+  const effect = achieved !== undefined && found["last backup"] === achieved && { "last backup": achieved };
   const lists = results.map((result) => [
-    ...differences(found, trial[result]),
+    ...differences(found, { ...trial[result], ...effect }),
     ...(found.mark === undefined || legalMarks(trial, result).includes(Number(found.mark))
       ? []
       : [`the block that the guest wrote during the job holds ${found.mark}`]),

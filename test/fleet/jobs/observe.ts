@@ -4,7 +4,7 @@ import { readFileSync, rmSync } from "node:fs";
 import type { GuestPromise } from "@berth/model";
 import { connectionTo, historyOf, monitor, type Observation } from "../../differential/observe.ts";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
-import { blockBytes, type Site } from "./site.ts";
+import { blockBytes, type Site, type Subject } from "./site.ts";
 
 /** The block that a guest writes while its job is held. Only the aspect `mark` shows it. */
 export const markBlock = 15;
@@ -21,9 +21,11 @@ export function policiesOf(site: Site): Promise<Policies> {
   );
 }
 
-export async function observe(site: Site, guest: string, policies: Policies): Promise<Observation> {
+export async function observe(site: Site, { guest, command }: Subject, policies: Policies): Promise<Observation> {
   const files = site.files().filter((name) => name.includes(guest));
   const found: Observation = { files: files.sort().join(" ") };
+  // A backup that is repeated after a fault may have been stored twice, so only some commands can state this.
+  if ("last backup" in command.achieves) found["last backup"] = (await site.lastBackup(guest))?.kind ?? "none";
   const images = new Map<string, Buffer>();
   for (const file of files) {
     const image = await readImage(site, file);

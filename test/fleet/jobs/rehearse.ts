@@ -25,17 +25,18 @@ export async function rehearse(site: Site, subjects: readonly Subject[]): Promis
   );
 }
 
-async function rehearseOne(site: Site, { guest, command }: Subject): Promise<Rehearsal> {
-  const undone = await observe(site, guest, await policiesOf(site));
+async function rehearseOne(site: Site, subject: Subject): Promise<Rehearsal> {
+  const { guest, command } = subject;
+  const undone = await observe(site, subject, await policiesOf(site));
   if (command.isStopped) await site.berth(`stop ${guest} --yes`);
   const trace = site.gate.trace(guest, undefined);
-  await site.berth(command.line.replaceAll("$G", guest));
+  await site.berth(await site.lineOf(subject));
   if (command.isStopped) await site.berth(`start ${guest}`);
   let done = undone;
   const missing = () => differences(done, { ...done, ...command.achieves }).join("\n");
   const isAchieved = async () => {
     const earlier = done;
-    done = await observe(site, guest, await policiesOf(site));
+    done = await observe(site, subject, await policiesOf(site));
     return missing() === "" && differences(done, earlier).length === 0;
   };
   await until("the command has its effect", isAchieved, timeoutMs / 2, 500, missing);

@@ -68,7 +68,7 @@ export class Round {
       const { guest, command, trace } = trial;
       if (command.isStopped) await site.berth(`stop ${guest} --yes`);
       const client = site.client(isRemote && command.disks.length > 0 ? site.signer : site.owner);
-      void client.run(command.line.replaceAll("$G", guest)).then((exit) => Object.assign(trial, { exit }));
+      void client.run(await site.lineOf(trial)).then((exit) => Object.assign(trial, { exit }));
       await until("the job reaches its point", () => trace.isHeld || trial.exit, timeoutMs, 50);
       if (!trace.isHeld) throw new Error("the command ended before its point");
       // Once its shutdown is ordered, the guest may end at any time.

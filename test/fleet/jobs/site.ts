@@ -2,6 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { agentClient } from "@berth/agent/api/client";
+import type { BackupItem } from "@berth/agent/status/items/backup-items";
 import type { JobItem } from "@berth/agent/status/items/job-items";
 import { Semaphore } from "@berth/runtime/process/semaphore";
 import { osXml } from "../../differential/guest.ts";
@@ -155,6 +156,15 @@ export class Site {
     const { code, output } = await this.client(host).run(line);
     if (code !== 0) throw new Error(`berth ${line}: ${output}`);
     return output;
+  }
+
+  async lineOf({ guest, command: { line } }: Subject): Promise<string> {
+    const backup = line.includes("$B") ? await this.lastBackup(guest) : undefined;
+    return line.replaceAll("$G", guest).replaceAll("$B", backup?.name ?? "");
+  }
+
+  async lastBackup(guest: string): Promise<BackupItem | undefined> {
+    return (await this.agent().backupList({ guest })).items.at(-1);
   }
 
   /** Asks h3, which no fault strikes. */

@@ -17,6 +17,16 @@ export interface ListedBackup {
 
 export const manifestOf = ({ folder }: Pick<Backup, "folder">) => `${folder}/manifest.json`;
 
+/** Returns the name of the backup on which this one is based, unless it is a full one or gone. */
+export function parentOf(backup: Pick<Backup, "folder">): string | undefined {
+  try {
+    return JSON.parse(readFileSync(manifestOf(backup), "utf8")).parent;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw error;
+  }
+}
+
 /** Returns the finished backups that the model does not know yet. */
 export function newBackups(model: Model, directory: string): StoredBackup[] {
   return globSync(`${directory}/*/*/*/manifest.json`)
@@ -48,6 +58,13 @@ export class BackupOracle {
         `${describe(backup)} was deleted, ${backup.isAged ? "and was its last" : "too early"}`,
       );
     model.backups = model.backups.filter((backup) => !gone.includes(backup));
+    for (const backup of model.backups) {
+      const parent = parentOf(backup);
+      const lacksBase = parent !== undefined && !existsSync(manifestOf({ folder: `${backup.folder}/../${parent}` }));
+      // The retention may have deleted both meanwhile.
+      if (lacksBase && existsSync(manifestOf(backup)))
+        this.#report("lost backup", `${describe(backup)} lacks its base`);
+    }
     for (const backup of model.backups.filter((each) => !this.#compared.has(each))) await this.#compare(backup);
   }
 

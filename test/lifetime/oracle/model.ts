@@ -51,6 +51,8 @@ export interface Guest {
   readonly snapshots: Map<string, ReadonlyMap<Disk, ReadonlySet<number>>>;
   /** The writes in its UEFI variables and its TPM, if it has those. */
   firmware?: Firmware | undefined;
+  /** What its last restore has taken from it, for as long as every host has its state directory. */
+  beforeRestore?: FormerState | undefined;
   /** The host on which it last ran. */
   host?: string;
   isRunning: boolean;
@@ -76,6 +78,13 @@ export interface Guest {
   /** A command or a documented rule allows its present run to end, or to migrate. */
   mayRestart?: boolean;
   mayMove?: boolean;
+}
+
+export interface FormerState extends Pick<Guest, "snapshots" | "firmware"> {
+  /** The promise as the restore has left it. */
+  readonly terms: Terms;
+  /** By target: the spare disk that the guest has left, and its writes at that time. */
+  readonly disks: ReadonlyMap<string, Pick<Disk, "writes"> & { readonly spare: Disk }>;
 }
 
 export interface Backup {

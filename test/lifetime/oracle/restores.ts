@@ -1,5 +1,5 @@
 /** Which backup a restore must use, and what the guest has afterward. */
-import type { Backup, Disk, Guest, Model } from "./model.ts";
+import type { Backup, Disk, FormerState, Guest, Model } from "./model.ts";
 
 /**
  * Returns the backups from which `berth restore NAME` may choose, with the newest last. A guest is never replaced by
@@ -29,18 +29,53 @@ export function fitsInPlace({ guest, terms }: Backup): boolean {
 
 /** @param host the host that has run the job */
 export function applyRestore(model: Model, backup: Backup, name: string, isCopy: boolean, host: string): Guest {
+  const isInPlace = model.guests.has(name);
   const guest = model.guests.get(name) ?? (isCopy ? addCopy(model, backup, name) : bringBack(model, backup, name));
-  for (const [target, { writes }] of backup.disks) {
-    const disk = guest.terms.disks.get(target);
-    if (disk === undefined) throw new Error(`${name} was restored from a backup whose disk ${target} it lacks`);
-    model.spareDisks.push({ ...disk });
-    Object.assign(disk, { writes, files: [], isBorrowed: false, copiedFrom: undefined });
-  }
-  guest.snapshots.clear();
-  model.change(name, { buildsDisk: false });
+  const disks = new Map([...backup.disks].map(([target, { writes }]) => [target, { writes, files: [] }]));
+  const former = switchState(model, guest, disks, { snapshots: new Map(), firmware: backup.firmware });
   guest.host ??= host;
   model.restores++;
-  return Object.assign(guest, { firmware: backup.firmware, mayRestart: true, hasLostHome: false, isUnproven: false });
+  return Object.assign(guest, { beforeRestore: isInPlace ? former : undefined, hasLostHome: false, isUnproven: false });
+}
+
+/** The model follows an undoing only while the promise and the former disks are as the restore has left them. */
+export function isUndoable(model: Model, { beforeRestore: former, terms }: Guest): boolean {
+  if (former?.terms !== terms || [...terms.disks.values()].some(({ copiedFrom }) => copiedFrom)) return false;
+  return [...former.disks.values()].every(({ spare, writes }) => {
+    const isUntouched = model.spareDisks.includes(spare) && spare.writes === writes && !spare.isBorrowed;
+    return isUntouched && spare.files.length > 0 && spare.files.every((file) => model.images.has(file));
+  });
+}
+
+export function applyUndo(model: Model, guest: Guest): void {
+  const former = guest.beforeRestore;
+  if (former === undefined) throw new Error(`a restore of ${guest.name} was undone, although it has had none`);
+  const disks = new Map([...former.disks].map(([target, { spare }]) => [target, spare]));
+  for (const spare of disks.values()) model.spareDisks.splice(model.spareDisks.indexOf(spare), 1);
+  guest.beforeRestore = switchState(model, guest, disks, former);
+}
+
+/** Gives the guest other disks, snapshots and firmware state, and returns those that it had. */
+function switchState(
+  model: Model,
+  guest: Guest,
+  given: ReadonlyMap<string, Disk>,
+  { snapshots, firmware }: Pick<Guest, "snapshots" | "firmware">,
+): FormerState {
+  const former = { snapshots: new Map(guest.snapshots), firmware: guest.firmware };
+  const disks = [...given].map(([target, { writes, files }]) => {
+    const disk = guest.terms.disks.get(target);
+    if (disk === undefined) throw new Error(`${guest.name} was restored from a backup whose disk ${target} it lacks`);
+    const spare = { ...disk };
+    model.spareDisks.push(spare);
+    Object.assign(disk, { writes, files, isBorrowed: false, copiedFrom: undefined });
+    return [target, { spare, writes: spare.writes }] as const;
+  });
+  guest.snapshots.clear();
+  for (const [name, saved] of snapshots) guest.snapshots.set(name, saved);
+  model.change(guest.name, { buildsDisk: false });
+  Object.assign(guest, { firmware, mayRestart: true });
+  return { ...former, terms: guest.terms, disks: new Map(disks) };
 }
 
 const emptyDisk = (): Disk => ({ writes: new Set(), files: [] });

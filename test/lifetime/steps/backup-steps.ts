@@ -1,6 +1,8 @@
 /** The making and keeping of backups. The daily ones are hours away, so that only steps make any. */
-import { newBackups } from "../oracle/backups.ts";
-import { type Context, isHeld, isPromised, onShare, type Situation, type StepKind } from "./step.ts";
+import { existsSync } from "node:fs";
+import { describe, newBackups, parentOf } from "../oracle/backups.ts";
+import type { Backup } from "../oracle/model.ts";
+import { type Context, hasIds, isHeld, isPromised, onShare, type Situation, type StepKind } from "./step.ts";
 
 /** A backup would wait for a guest that is about to start, or that no host has. */
 function isSettled(at: Situation): boolean {
@@ -26,6 +28,47 @@ function setUpLine({ site }: Context): string {
   return `backup setup ${directory} --at ${(new Date().getHours() + 12) % 24}:00 --keep-days 1 --key-file ${keyFile}`;
 }
 
+const createBackup: StepKind = {
+  line: "backup create {guest}",
+  topic: "basic",
+  handlesData: true,
+  weight: 12,
+  hasDryRun: true,
+  // A change of a held guest's disks waits, so the model does not know which it has.
+  applies: (at) => isSettled(at) && !isHeld(at) && !at.model.isHostHeld,
+  job: ({ guest }) => ({ kind: "back-up", guest }),
+  effect: noteBackup,
+};
+
+/** The oracle reports the loss of any other backup, and that of a base. */
+function deleteBackup(which: string, index: number): StepKind {
+  const own = ({ model, guest }: Situation) => model.backups.filter((each) => each.guest === model.guests.get(guest));
+  const nameOf = (at: Situation) => own(at).at(index)?.name ?? "";
+  return {
+    line: `backup delete {guest} --yes (its ${which} backup)`,
+    topic: "earlier backups",
+    isOffered: hasIds,
+    handlesData: true,
+    weight: 1.5,
+    hasDryRun: true,
+    // The retention may delete an aged backup at any moment.
+    applies: (at) =>
+      at.model.hasBackups &&
+      at.model.isCalm &&
+      isPromised(at) &&
+      nameOf(at) !== "" &&
+      !own(at).some(({ isAged }) => isAged),
+    mustRefuse: (at) => own(at).some((each) => parentOf(each) === nameOf(at)),
+    more: nameOf,
+    job: (at) => ({ kind: "delete-backups", guest: at.guest, backups: [nameOf(at)] }),
+    effect(at) {
+      const backup = own(at).at(index) as Backup;
+      at.model.backups = at.model.backups.filter((each) => each !== backup);
+      at.expect(`${describe(backup)} is gone`, () => !existsSync(backup.folder));
+    },
+  };
+}
+
 export const backupSteps: readonly StepKind[] = [
   {
     line: "set-up-backups",
@@ -47,17 +90,22 @@ export const backupSteps: readonly StepKind[] = [
       model.hasBackups = false;
     },
   },
+  createBackup,
   {
-    line: "backup create {guest}",
-    topic: "basic",
-    handlesData: true,
-    weight: 12,
-    hasDryRun: true,
-    // A change of a held guest's disks waits, so the model does not know which it has.
-    applies: (at) => isSettled(at) && !isHeld(at) && !at.model.isHostHeld,
-    job: ({ guest }) => ({ kind: "back-up", guest }),
-    effect: noteBackup,
+    ...createBackup,
+    line: "backup create {guest} --full",
+    topic: "earlier backups",
+    isOffered: hasIds,
+    weight: 3,
+    job: ({ guest }) => ({ kind: "back-up", guest, full: true }),
+    effect(at) {
+      noteBackup(at);
+      const made = at.model.backups.at(-1);
+      if (made && parentOf(made)) at.report("wrong backup", `${describe(made)} is not a full one`);
+    },
   },
+  deleteBackup("first", 0),
+  deleteBackup("last", -1),
   {
     line: "backup verify",
     weight: 0.5,

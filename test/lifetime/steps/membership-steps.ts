@@ -30,6 +30,7 @@ function wipe({ site, model }: Context, host: string): void {
   model.drained.delete(host);
   for (const [name, holders] of model.recordHolders) if (!model.guests.has(name)) holders.delete(host);
   for (const guest of model.formerGuests()) guest.isForgotten = true;
+  for (const guest of [...model.guests.values(), ...model.kept]) guest.beforeRestore = undefined;
   for (const guest of [...model.guests.values(), ...model.kept]) guest.hasLostHome ||= guest.host === host;
 }
 

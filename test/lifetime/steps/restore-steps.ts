@@ -1,10 +1,10 @@
-/** Every form of `berth restore`, also after the loss of a guest's images and during that of the backup storage. */
+/** `berth backup test` and every form of `berth restore`, also after the loss of images or of the backup storage. */
 import { readFileSync, renameSync, rmSync } from "node:fs";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { until } from "../../support/until.ts";
 import { describe } from "../oracle/backups.ts";
 import { type Backup, filesOf } from "../oracle/model.ts";
-import { applyRestore, areNamesKnown, fitsInPlace, restorable } from "../oracle/restores.ts";
+import { applyRestore, applyUndo, areNamesKnown, fitsInPlace, isUndoable, restorable } from "../oracle/restores.ts";
 import { allArePromised } from "./maintenance-steps.ts";
 import {
   type Context,
@@ -104,7 +104,7 @@ function restore(options: string, weight: number, form: Form = {}): StepKind {
       ...(isCopy && { as: at.clone }),
       ...(intoPool && { pool: at.pool }),
       ...choice(at),
-      ...(needsKey(at) && { key: JSON.parse(readFileSync(at.model.recoveryKeyFile, "utf8")) }),
+      ...keyField(at),
     }),
     checkPlan: (at) => checkChoice(at, form),
     effect: (at) => followRestore(at, isCopy),
@@ -113,6 +113,7 @@ function restore(options: string, weight: number, form: Form = {}): StepKind {
 
 const needsKey = ({ model }: Situation) => model.backups.some(({ firmware }) => firmware !== undefined);
 const keyOption = (at: Situation) => (needsKey(at) ? ["--key-file", at.model.recoveryKeyFile] : []);
+const keyField = (at: Situation) => needsKey(at) && { key: JSON.parse(readFileSync(at.model.recoveryKeyFile, "utf8")) };
 
 export const restoreLast = restore("", 6);
 
@@ -186,6 +187,35 @@ export const restoreSteps: readonly StepKind[] = [
   restore(" --as {clone}", 5, { isCopy: true }),
   restore(" --id (the oldest former guest)", 4, { byId: true }),
   restore(" --as {clone} --id (the oldest former guest)", 4, { byId: true, isCopy: true }),
+  {
+    line: "restore {guest} --undo --yes",
+    topic: "earlier backups",
+    isOffered: hasIds,
+    handlesData: true,
+    weight: 8,
+    hasDryRun: true,
+    applies: (at) => at.model.isCalm && isPromised(at) && isUndoable(at.model, at.model.guest(at.guest)),
+    isSensible: (at) => !isHeld(at),
+    job: ({ guest }) => ({ kind: "restore", guest, undo: true }),
+    effect: ({ model, guest }) => applyUndo(model, model.guest(guest)),
+  },
+  {
+    line: "backup test {guest} --wait 1s",
+    topic: "earlier backups",
+    isOffered: hasIds,
+    weight: 2,
+    hasDryRun: true,
+    applies: (at) => at.model.hasBackups && at.model.isCalm && isPromised(at) && expectedBackup(at, {}) !== undefined,
+    more: (at) => keyOption(at).join(" "),
+    job: (at) => ({ kind: "test-backup", guest: at.guest, wait_seconds: 1, ...keyField(at) }),
+    checkPlan: (at) => checkChoice(at, {}),
+    effect({ site, expect }) {
+      expect(
+        "the tested backup has ended",
+        () => !site.processes().some(({ guest }) => guest.startsWith("berth-test")),
+      );
+    },
+  },
   {
     line: "restore --all --yes",
     topic: "restore --all",

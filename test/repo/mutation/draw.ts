@@ -19,7 +19,7 @@ export const ruleTargets = [
   "packages/records/src/jobs/storage/{replica-repair,volume-removal}.ts",
   "packages/records/src/start/{copy-check,identity-check,outdated-copy,outlived-disks,switch-check}.ts",
   "packages/claims/src/{base/shutdown-time,dead-man/switch-barriers}.ts",
-  "packages/records/src/backups/{backup-owners,retention,restore-rules}.ts",
+  "packages/records/src/backups/{backup-method,backup-owners,last-restore,retention,restore-rules}.ts",
 ];
 
 /** @param targets files, directories or globs, relative to `root` */

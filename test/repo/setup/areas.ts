@@ -115,8 +115,11 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   backups: {
     sources: [...inAgent("commands", "jobs"), "packages/records/src/backups/", "packages/storage/src/backups/"],
-    suites: ["backups"],
-    gate: ["test/fleet/backups/{backups,confirmations,handwritten-identities,restores,storage}.system.test.ts"],
+    suites: ["backups", "backup-contents"],
+    gate: [
+      "test/fleet/backups/{backups,confirmations,handwritten-identities,increments,restores,storage}.system.test.ts",
+      "packages/storage/test/backups/writer.system.test.ts",
+    ],
   },
   lifetime: {
     sources: inPackages("agent", "claims", "cli", "dead-man", "fleet", "host-policy", "planner", "records", "storage"),

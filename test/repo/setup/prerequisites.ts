@@ -54,7 +54,14 @@ const table = {
       "python3-apt": "/usr/lib/python3/dist-packages/apt/__init__.py",
     },
   },
-  borg: { packages: { borgbackup: "/usr/bin/borg", "libnbd-bin": "/usr/bin/nbdcopy", openssl: "/usr/bin/openssl" } },
+  borg: {
+    packages: {
+      borgbackup: "/usr/bin/borg",
+      restic: "/usr/bin/restic",
+      "libnbd-bin": "/usr/bin/nbdcopy",
+      openssl: "/usr/bin/openssl",
+    },
+  },
   ceph: {
     packages: {
       "ceph-common": "/usr/bin/rbd",
@@ -143,6 +150,13 @@ const table = {
   fuse: {
     obstacle: () => (existsSync("/dev/fuse") ? undefined : "there is no /dev/fuse"),
     packages: { bindfs: "/usr/bin/bindfs" },
+  },
+  guestfish: {
+    packages: {
+      guestfish: "/usr/bin/guestfish",
+      "libguestfs-xfs": "/usr/share/doc/libguestfs-xfs",
+      "linux-image-amd64": "/usr/share/doc/linux-image-amd64",
+    },
   },
   loop: {
     obstacle: () => (existsSync("/dev/loop-control") ? undefined : "there are no loop devices"),

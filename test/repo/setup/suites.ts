@@ -28,15 +28,20 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["test/platform/deploy/ansible.system.test.ts"],
     needs: ["libvirt", "systemd-host", "ansible"],
   },
+  "backup-contents": {
+    description: "the files in a backup through libguestfs, the boot of a backup, and the undoing of a restore",
+    files: ["test/fleet/backups/contents/*.system.test.ts", "packages/storage/test/backups/guest-files.system.test.ts"],
+    needs: ["libvirt", "fuse", "agent-guest", "guestfish"],
+  },
   backups: {
     description: "backups and restores of guests, and the rebuild of a fleet that has lost every machine and disk",
-    files: ["test/fleet/backups/*.system.test.ts"],
+    files: ["test/fleet/backups/*.system.test.ts", "packages/storage/test/backups/writer.system.test.ts"],
     needs: ["libvirt", "fuse", "virtnbdbackup"],
   },
   bench: {
     description: "each part of the benchmark at a tiny size, without judging its times",
     files: ["test/bench/bench.system.test.ts", "test/bench/soak.integration.test.ts"],
-    needs: ["libvirt", "cfengine", "dpkg", "time", "fuse", "borg"],
+    needs: ["libvirt", "cfengine", "dpkg", "time", "fuse", "borg", "virtnbdbackup", "latest-release"],
   },
   copies: {
     description: "every command that copies a disk, on storage that fails early, late or only at the last flush",
@@ -295,6 +300,6 @@ export function requireSuites(names: readonly string[], command: string): void {
 
 export function suiteList(listed: typeof selectors): string {
   return Object.entries(listed)
-    .map(([name, { description }]) => `  ${name.padEnd(14)} ${description}`)
+    .map(([name, { description }]) => `  ${name.padEnd(15)} ${description}`)
     .join("\n");
 }

@@ -3,6 +3,8 @@
 import { stepTraits } from "@berth/records/jobs/job";
 import * as z from "zod";
 import { backUp, verifyBackups } from "./backups/backup.ts";
+import { testBackup } from "./backups/backup-test.ts";
+import { deleteBackups } from "./backups/delete-backups.ts";
 import { restore } from "./backups/restore.ts";
 import { clone } from "./clone/clone.ts";
 import { deleteGuest } from "./delete/delete.ts";
@@ -32,6 +34,8 @@ const rows = [
   verifyReplicas,
   backUp,
   verifyBackups,
+  deleteBackups,
+  testBackup,
   restore,
 ] as const;
 

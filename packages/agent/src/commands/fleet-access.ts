@@ -11,7 +11,7 @@ import type { BackupStore } from "./backups/backup-store.ts";
 export type BackupAccess = Pick<
   BackupStore,
   | "directory"
-  | "catalog"
+  | "catalogOf"
   | "choice"
   | "guest"
   | "idOf"
@@ -24,6 +24,7 @@ export type BackupAccess = Pick<
   | "nameOf"
   | "isOwnKey"
   | "lend"
+  | "formerState"
 >;
 
 /** What guest commands need of an agent. The API offers all but `inspect`, so the CLI can use the same queries. */

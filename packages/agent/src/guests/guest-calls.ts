@@ -71,6 +71,10 @@ const snapshot = z.object({
 export const backupSourceSchema = z.object({ root: path, uuid: z.guid(), name: text.regex(folderName) });
 const source = backupSourceSchema;
 
+/** The state that the restore `job` has taken from a guest, and that `host` keeps. */
+export const formerSourceSchema = z.object({ host: text, uuid: z.guid(), job: z.guid() });
+export const stateSourceSchema = z.union([source, formerSourceSchema]);
+
 /**
  * `replace`: the fleet has the guest. `add`: it was deleted. `copy`: it gets a new identity. `foreign`: it comes from
  * another fleet.
@@ -83,6 +87,8 @@ const restored = z.object({
   left: z.array(z.object({ target: text, source: text, series: text.optional() })),
   /** The targets that are lost and that the backup lacks, so that the guest continues without them. */
   dropped: z.array(text).optional(),
+  /** The targets whose former disks return, if a restore is undone. */
+  returning: z.array(text).optional(),
   /** The guest's record has newer firmware state than the backup. */
   keepsFirmware: z.boolean(),
   /** Absent in a job of release 0.5.0. */
@@ -131,9 +137,29 @@ const task = z.discriminatedUnion("kind", [
   /** A guest that has never run gets an id that derives from `id`. */
   z.object({ kind: z.literal("identify"), id: z.guid() }),
   z.object({ kind: z.literal("take-name"), from: guest, guestId: text }),
-  z.object({ kind: z.literal("back-up"), of: guest }),
+  /** `version` is that of the manifest. It is absent while a member runs release 0.5.0, which must read that. */
+  z.object({
+    kind: z.literal("back-up"),
+    of: guest,
+    isFull: z.boolean().optional(),
+    isScheduled: z.boolean().optional(),
+    version: z.literal(2).optional(),
+  }),
+  /** With `isPlanned`, `names` has the backups that the plan has shown, of which an earlier attempt may have deleted some. */
+  z.object({
+    kind: z.literal("delete-backups"),
+    of: guest,
+    names: z.array(text),
+    id: text.optional(),
+    isPlanned: z.boolean().optional(),
+  }),
   /** Without `of`, it verifies all backups of the fleet. `root` is its folder in another directory. */
-  z.object({ kind: z.literal("verify-backups"), of: guest.optional(), root: path.optional() }),
+  z.object({
+    kind: z.literal("verify-backups"),
+    of: guest.optional(),
+    root: path.optional(),
+    isDue: z.boolean().optional(),
+  }),
   /** With `ifLost`, only a guest whose disks are proven lost gets new ones. The UUID of a copy is `id`. */
   z.object({
     kind: z.literal("restore"),
@@ -144,8 +170,27 @@ const task = z.discriminatedUnion("kind", [
     /** The id that a guest without a record gets. */
     guestId: text.optional(),
     ifLost: z.boolean().optional(),
+    /** It replaces the copy of another fleet's guest. */
+    isRefresh: z.boolean().optional(),
   }),
-  z.object({ kind: z.literal("use-restored"), source, mode: restoreMode, ...restored.shape }),
+  z.object({ kind: z.literal("check-former"), source: formerSourceSchema }),
+  z.object({
+    kind: z.literal("use-restored"),
+    source: stateSourceSchema,
+    mode: restoreMode,
+    ...restored.shape,
+    /** That of the backup, if it is another fleet's. */
+    series: text.optional(),
+    isRefresh: z.boolean().optional(),
+  }),
+  z.object({
+    kind: z.literal("delete-copy"),
+    disks: z.array(
+      z.object({ type: text, place: text, protocol: text.exactOptional(), servers: z.array(text).readonly() }),
+    ),
+    modifiedMs: z.record(text, z.number()),
+  }),
+  z.object({ kind: z.literal("test-backup"), of: guest, source, waitSeconds: z.int().optional() }),
 ]);
 
 const taskPlan = z.object({

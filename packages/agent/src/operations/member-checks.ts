@@ -47,7 +47,11 @@ export function requireLevel(level: number, what: string, rollout: RolloutSnapsh
 
 /** @until 0.7.0: the commands of release 0.5.0 would copy the tag `berth_id` to other guests. */
 export function writesIds(rollout: RolloutSnapshot): boolean {
-  return membersBelow(6, rollout).length === 0;
+  return hasLevel(6, rollout);
+}
+
+export function hasLevel(level: number, rollout: RolloutSnapshot): boolean {
+  return membersBelow(level, rollout).length === 0;
 }
 
 function membersBelow(level: number, { self, peers }: RolloutSnapshot): readonly string[] {

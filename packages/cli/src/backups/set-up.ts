@@ -11,6 +11,7 @@ import { openFleetHome } from "@berth/fleet/membership/fleet-home";
 import { recoveryKeyFile } from "@berth/fleet/membership/fleet-key";
 import { firstKey } from "@berth/host-policy/creation-tag";
 import { isSharedPath } from "@berth/host-policy/shared-path";
+import { formatCount } from "@berth/model";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { type BackupPlan, backupPlanKey, backupPlanSchema } from "@berth/runtime/config/backup-plan";
 import { fleetValues, readFleetSettings } from "@berth/runtime/config/fleet-settings";
@@ -42,12 +43,15 @@ export async function setUpBackups(path: string, options: SetupOptions, session:
   const before = fleetValues(readFleetSettings(stateDir)).backups;
   const directory = resolve(path);
   const { key, isNewFile } = chooseKey(stateDir, before, options);
+  const time = options.at?.padStart(5, "0") ?? before?.at ?? "02:00";
   const plan = {
     version: 1,
     id: randomUUID(),
     directory,
     mayBeExposed: options.allowOtherReaders ?? (directory === before?.directory ? before.mayBeExposed : undefined),
-    at: options.at?.padStart(5, "0") ?? before?.at ?? "02:00",
+    at: time,
+    atSinceMs: before === undefined || time === before.at ? before?.atSinceMs : session.terminal.nowMs(),
+    endsChains: before === undefined || options.keepDays !== undefined || before.endsChains,
     keepDays: count("--keep-days", options.keepDays, 1, 36_500) ?? before?.keepDays ?? 30,
     keepMonths: count("--keep-months", options.keepMonths, 0, 1_200) ?? before?.keepMonths ?? 0,
     scratch: options.scratch === undefined ? before?.scratch : options.scratch ? resolve(options.scratch) : undefined,
@@ -93,8 +97,10 @@ export async function setUpBackups(path: string, options: SetupOptions, session:
   undo.move();
   const months = plan.keepMonths > 0 ? `, and each month's first for ${plan.keepMonths} months` : "";
   session.note(
-    `Every guest is backed up to ${directory} daily at ${plan.at}. Backups stay for ${plan.keepDays} days${months}.`,
+    `Every guest is backed up to ${directory} daily at ${plan.at}. Backups stay for ${formatCount(plan.keepDays, "day")}${months}.`,
   );
+  const sooner = plan.endsChains && plan.keepDays < 28 ? `after ${formatCount(plan.keepDays, "day")} and ` : "";
+  session.note(`A new chain begins ${sooner}with each month. An older backup stays while a later one is based on it.`);
   const temporary = temporaryDirectories.find((each) => real(directory).startsWith(`${each}/`));
   if (temporary !== undefined && !isSharedPath(directory))
     session.note(`warning: The system may delete old files below ${temporary}, and these backups with them.`, "yellow");

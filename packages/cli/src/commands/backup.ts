@@ -2,12 +2,22 @@ import type { BackupItem } from "@berth/agent/status/items/backup-items";
 import { formatBytes } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Command } from "commander";
+import type { FileOptions } from "../backups/backup-files.ts";
 import { forEachGuest } from "../backups/for-each-guest.ts";
 import type { SetupOptions } from "../backups/set-up.ts";
-import { addSourceOptions, readSource, type SourceOptions } from "../backups/source-options.ts";
+import {
+  addChoiceOptions,
+  addSourceOptions,
+  type ChoiceOptions,
+  readChoice,
+  readSource,
+  type SourceOptions,
+} from "../backups/source-options.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
+import { confirmLoss } from "../core/confirm.ts";
 import { addOutputOptions, outputChoice } from "../core/options.ts";
+import { parsePeriod } from "../core/period.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
 import { addChangeOptions } from "../guests/change-options.ts";
@@ -39,12 +49,66 @@ export function define(command: Command, session: Session): void {
     .summary("back a guest up now")
     .description("Backs a guest up now, or all guests one after the other.")
     .argument("[guest]", "guest/NAME or NAME (default: every guest that is not excluded)")
-    .action((text: string | undefined, options: JobOptions) => create(text, options, session));
+    .option("--full", "begin a new chain")
+    .action((text: string | undefined, options: CreateOptions) => create(text, options, session));
+  addChangeOptions(command.command("delete"))
+    .summary("delete backups")
+    .description("Deletes backups of a guest. One on which another backup is based stays.")
+    .argument("<guest>", "guest/NAME or NAME, also of a deleted guest")
+    .argument("[backup...]", "as in `berth backup list`")
+    .option("--id <id>", "delete all backups of this guest, as in `berth get former-guests`")
+    .action(async (text: string, backups: string[], options: JobOptions & { readonly id?: string }) => {
+      if ((options.id === undefined) === (backups.length === 0))
+        throw new CliError("USAGE", "name either some backups or --id");
+      await runJob(
+        { kind: "delete-backups", guest: parseGuest(text), backups, id: options.id },
+        options,
+        session,
+        async () => {
+          if (!options.dryRun) await confirmLoss([], options, session);
+        },
+      );
+      const target = `guest/${parseGuest(text)}`;
+      if (!options.dryRun) await printOutcomes([{ act: "backup delete", target, outcome: "done" }], options, session);
+    });
   addAgentOptions(addOutputOptions(addSourceOptions(command.command("list"))))
     .summary("list backups")
     .description("Lists the backups of a guest, or the last one of every guest, including deleted ones.")
     .argument("[guest]", "guest/NAME or NAME")
     .action((text: string | undefined, options: ListOptions) => list(text, options, session));
+  const files = () => import("../backups/backup-files.ts");
+  const inBackup = (name: string) =>
+    addSourceOptions(addChoiceOptions(command.command(name))).argument(
+      "<guest>",
+      "guest/NAME or NAME, also of a deleted guest",
+    );
+  const onFiles = (name: string) =>
+    addAgentOptions(inBackup(name)).option(
+      "--filesystem <device>",
+      "open only this one (default: all of the guest's system)",
+    );
+  addOutputOptions(onFiles("ls"))
+    .summary("list the files in a backup")
+    .description("Lists a directory in a guest's last backup. This needs the package guestfish.")
+    .argument("[path]", "an absolute path in the backup", "/")
+    .action(async (guest: string, path: string, options: FileOptions) =>
+      (await files()).listFiles(guest, path, options, session),
+    );
+  addOutcomeOption(onFiles("copy"))
+    .summary("copy a file or a directory out of a backup")
+    .description(
+      "Copies a file or a directory from a guest's last backup to this host. This needs the package guestfish.",
+    )
+    .argument("<path>", "an absolute path in the backup")
+    .argument("<destination>", "a directory or a new name; nothing is overwritten")
+    .action(async (guest: string, path: string, to: string, options: FileOptions) =>
+      (await files()).copyFiles(guest, path, to, options, session),
+    );
+  addChangeOptions(inBackup("test"))
+    .summary("boot a backup, and change nothing")
+    .description("Boots a guest's last backup without a network, waits for its guest agent, and discards it.")
+    .option("--wait <period>", "how long it may take to answer (default: 5m, or 1m without a guest agent's channel)")
+    .action((text: string, options: TestOptions) => test(parseGuest(text), options, session));
   addChangeOptions(addSourceOptions(command.command("verify")))
     .summary("compare backups with their digests")
     .description("Reads the backups of a guest, or all, and fails if any is damaged. Berth also does that weekly.")
@@ -59,11 +123,27 @@ export function define(command: Command, session: Session): void {
 
 type ListOptions = AgentOptions & OutputChoice & SourceOptions;
 
-async function create(text: string | undefined, options: JobOptions, session: Session): Promise<void> {
+type TestOptions = JobOptions & SourceOptions & ChoiceOptions & { readonly wait?: string };
+
+async function test(guest: string, options: TestOptions, session: Session): Promise<void> {
+  const seconds = options.wait === undefined ? undefined : Math.ceil(parsePeriod("--wait", options.wait) / 1_000);
+  const choice = { ...readChoice(options, session), ...(await readSource(options)) };
+  await runJob({ kind: "test-backup", guest, ...choice, wait_seconds: seconds }, options, session);
+  if (!options.dryRun)
+    await printOutcomes([{ act: "backup test", target: `guest/${guest}`, outcome: "done" }], options, session);
+}
+
+type CreateOptions = JobOptions & { readonly full?: true };
+
+async function create(text: string | undefined, options: CreateOptions, session: Session): Promise<void> {
   if (text === undefined && options.plan !== undefined) throw new CliError("USAGE", "--plan needs a guest");
   const done: string[] = [];
   const backUp = async (guest: string) => {
-    await runJob({ kind: "back-up", guest }, { ...options, isOneOfMany: text === undefined }, session);
+    await runJob(
+      { kind: "back-up", guest, full: options.full },
+      { ...options, isOneOfMany: text === undefined },
+      session,
+    );
     if (!options.dryRun) done.push(guest);
   };
   const failed = await (text === undefined

@@ -1,11 +1,17 @@
 import type { CommandOf } from "@berth/agent/commands/command-table";
 import type { Command } from "commander";
 import { forEachGuest } from "../backups/for-each-guest.ts";
-import { addSourceOptions, readSource, type SourceOptions } from "../backups/source-options.ts";
+import {
+  addChoiceOptions,
+  addSourceOptions,
+  type ChoiceOptions,
+  readChoice,
+  readSource,
+  type SourceOptions,
+} from "../backups/source-options.ts";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { confirmAction, confirmLoss } from "../core/confirm.ts";
-import { parseLimit } from "../core/period.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
 import { addChangeOptions } from "../guests/change-options.ts";
@@ -15,11 +21,9 @@ import { awaitStart } from "../guests/guest-power.ts";
 import { type JobOptions, runJob } from "../guests/run-job.ts";
 import { printOutcomes } from "../output/outcomes.ts";
 
-interface Options extends JobOptions, SourceOptions {
-  readonly at?: string;
-  readonly backup?: string;
-  readonly id?: string;
+interface Options extends JobOptions, SourceOptions, ChoiceOptions {
   readonly keptDisks?: true;
+  readonly undo?: true;
   readonly as?: string;
   readonly pool?: string;
   readonly host?: string;
@@ -27,38 +31,30 @@ interface Options extends JobOptions, SourceOptions {
 }
 
 export function define(command: Command, session: Session): void {
-  command
-    .argument("[guest]", "guest/NAME or NAME, also of a deleted guest")
-    .option(
-      "--at <time>",
-      'use the last backup up to the end of this day or time, as in 2d, yesterday or "2026-12-01 14:30"',
-    )
-    .option("--backup <name>", "use this backup, as in `berth backup list`")
-    .option("--id <id>", "restore this earlier guest of the name, as in `berth get former-guests`")
+  addChoiceOptions(command.argument("[guest]", "guest/NAME or NAME, also of a deleted guest"))
     .option("--kept-disks", "with --id: promise it again on the disks that it has kept, instead of using a backup")
+    .option("--undo", "return to the disks, snapshots and firmware state that it had before its last restore")
     .option("--as <name>", "restore a copy beside the guest, with its own identity and its links down")
     .option("--pool <name>", "the pool of the new disks (default: where the old ones are)")
     .option("--host <class>", "hosts that may run a guest which policy does not promise (default: as before)")
-    .option("--all", "restore every promised guest whose disks are lost, by priority");
+    .option("--all", "restore every promised guest whose disks are lost, by priority, or refresh every spare copy");
   addChangeOptions(addSourceOptions(command))
     .addHelpText("after", help)
     .action((text: string | undefined, options: Options) => restore(text, options, session));
 }
 
 async function restore(text: string | undefined, options: Options, session: Session): Promise<void> {
-  const { at, backup, id, keptDisks, as, pool, host: hostClass, all } = options;
+  const { backup, id, keptDisks, undo, as, pool, host: hostClass, all } = options;
   if ((text === undefined) !== (all === true)) throw new CliError("USAGE", "give either a guest or --all");
-  if (all && (backup ?? id ?? keptDisks ?? as ?? hostClass ?? options.plan) !== undefined)
-    throw new CliError("USAGE", "--all cannot be combined with --backup, --id, --as, --host or --plan");
+  if (all && (backup ?? id ?? keptDisks ?? undo ?? as ?? hostClass ?? options.plan) !== undefined)
+    throw new CliError("USAGE", "--all cannot be combined with --backup, --id, --undo, --as, --host or --plan");
   if (as !== undefined) requireGuestName(as);
   if (hostClass !== undefined) requireHostClass(hostClass);
-  const time = at === undefined ? undefined : new Date(parseLimit("--at", at, session.terminal.nowMs())).toISOString();
   const request = {
     kind: "restore",
-    at: time,
-    backup,
-    id,
+    ...readChoice(options, session),
     kept_disks: keptDisks,
+    undo,
     as,
     pool,
     host_class: hostClass,
@@ -72,11 +68,19 @@ async function restore(text: string | undefined, options: Options, session: Sess
       await (keptDisks || plan.steps[1] === "policy" ? confirmAction : confirmLoss)([], options, session);
   });
   if (options.dryRun) return;
-  session.note(`${as ?? guest} is restored.`);
-  if (job.steps.includes("start"))
+  const { host, steps } = job;
+  if (steps.length > 0) session.note(undo ? `The restore of ${guest} is undone.` : `${as ?? guest} is restored.`);
+  if (steps.includes("start") && !steps.includes("delete-copy"))
     await awaitStart({ guest, id: job.id }, options.timeout, await connect(options, session), session);
   await printOutcomes(
-    [{ act: "restore", target: `guest/${as ?? guest}`, outcome: "done", details: { host: job.host } }],
+    [
+      {
+        act: "restore",
+        target: `guest/${as ?? guest}`,
+        outcome: steps.length > 0 ? "done" : "unchanged",
+        details: { host },
+      },
+    ],
     options,
     session,
   );
@@ -98,7 +102,11 @@ async function restoreAll(request: Omit<CommandOf<"restore">, "guest">, options:
       session.note(`Policy does not promise ${guest}. If it was not deleted, restore it by its name.`);
   for (const { guest } of promised) if (!hasBackup(guest)) session.note(`warning: ${guest} has no backup.`, "yellow");
   if (!options.dryRun)
-    await confirmAction(["Each guest whose disks are lost gets new ones from its backup."], options, session);
+    await confirmAction(
+      ["Each guest whose disks are lost, and each copy from another fleet that has never run, gets new disks."],
+      options,
+      session,
+    );
   const outcomes: Parameters<typeof printOutcomes>[0][number][] = [];
   const guests = promised.map(({ guest }) => guest).filter(hasBackup);
   const waiting = await forEachGuest(guests, session, async (guest) => {

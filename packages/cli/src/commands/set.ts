@@ -17,6 +17,7 @@ interface Options extends SignOptions {
   readonly pool?: string;
   readonly cpus?: string;
   readonly up?: true;
+  readonly backupEvery?: string;
   readonly disk?: readonly string[];
 }
 
@@ -26,6 +27,7 @@ export function define(command: Command, session: Session): void {
     .option("--memory <size>", "memory, such as 4G or +1G")
     .option("--pool <name>", "move its disks to this pool while it runs, and keep the old ones")
     .option("--cpus <count>", "virtual CPUs")
+    .option("--backup-every <period>", "how often it is backed up, from 15m to 24h")
     .option("--up", "let it run, if policy keeps it down")
     .option(
       "--disk <size>",
@@ -61,7 +63,20 @@ async function set(guest: string, options: Options, session: Session): Promise<v
   };
   const memory_mib = options.memory === undefined ? undefined : await parseMemoryMib(options.memory, memoryMib);
   const disks = options.disk && (await Promise.all(options.disk.flatMap(entriesOf).map(readDisk)));
-  if ((cpus ?? memory_mib ?? disks ?? options.pool ?? options.up) === undefined)
-    throw new CliError("USAGE", "give --memory, --cpus, --disk, --pool or --up");
-  await runJob({ kind: "set", guest, cpus, memory_mib, disks, pool: options.pool, up: options.up }, options, session);
+  if ((cpus ?? memory_mib ?? disks ?? options.pool ?? options.up ?? options.backupEvery) === undefined)
+    throw new CliError("USAGE", "give --memory, --cpus, --disk, --pool, --backup-every or --up");
+  await runJob(
+    {
+      kind: "set",
+      guest,
+      cpus,
+      memory_mib,
+      disks,
+      pool: options.pool,
+      up: options.up,
+      backup_every: options.backupEvery,
+    },
+    options,
+    session,
+  );
 }

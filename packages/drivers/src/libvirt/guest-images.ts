@@ -16,6 +16,7 @@ import {
 import type { imageFiles } from "@berth/storage";
 import type { Connection, Domain } from "node-libvirt";
 import { connect } from "./connect.ts";
+import { GuestBitmaps } from "./guest-bitmaps.ts";
 import { setClock } from "./guest-clocks.ts";
 import { GuestExports } from "./guest-exports.ts";
 import { GuestFileSystems } from "./guest-file-systems.ts";
@@ -66,6 +67,7 @@ export class GuestImages {
   readonly overlays: GuestOverlays;
   readonly mirrors: GuestMirrors;
   readonly exports: GuestExports;
+  readonly bitmaps: GuestBitmaps;
   readonly #libvirt: Connection;
   readonly #domain: Domain;
 
@@ -75,6 +77,7 @@ export class GuestImages {
     this.overlays = new GuestOverlays(libvirt, domain);
     this.mirrors = new GuestMirrors(libvirt, domain);
     this.exports = new GuestExports(libvirt, domain);
+    this.bitmaps = new GuestBitmaps(libvirt, domain);
     this.fileSystems = new GuestFileSystems(libvirt, domain);
   }
 

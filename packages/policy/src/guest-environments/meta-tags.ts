@@ -76,10 +76,11 @@ const table = [
   [
     "berth_backup",
     [
-      "off or plain",
-      "off: the guest gets no scheduled backups. plain: its encrypted disks may be backed up without their encryption.",
+      "off, plain or scan",
+      "off: the guest gets no scheduled backups. plain: its encrypted disks may be backed up without their encryption. scan: each backup reads all of its data. The tag may be repeated.",
     ],
   ],
+  ["berth_backup_every", ["minutes or hours from 15m to 24h", "How often the guest is backed up. Default: 24h."]],
   [
     "libvirt_device",
     [
@@ -164,7 +165,9 @@ function readTag(
     case "priority":
       return /^\d\d?$/.test(value) && { priority: Number(value) };
     case "berth_backup":
-      return (value === "off" || value === "plain") && {};
+      return ["off", "plain", "scan"].includes(value) && {};
+    case "berth_backup_every":
+      return backupPeriodMs(value) !== undefined && {};
     case "up":
       return value === "agent" ? { up: value } : /^\d{1,5}$/.test(value) && { up: Number(value) };
     case "agent_timeout": {
@@ -187,4 +190,11 @@ function readTag(
     default:
       return {};
   }
+}
+
+/** Undefined unless the text is a period from 15m to 24h. */
+export function backupPeriodMs(text: string): number | undefined {
+  const [, count, unit] = /^(\d{1,4})([mh])$/.exec(text) ?? [];
+  const minutes = Number(count) * (unit === "h" ? 60 : 1);
+  return minutes >= 15 && minutes <= 24 * 60 ? minutes * 60_000 : undefined;
 }

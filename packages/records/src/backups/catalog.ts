@@ -9,11 +9,29 @@ export interface BackedUpDisk extends DiskFingerprint {
   readonly bytes: number;
   /** The path or volume that was copied. */
   readonly place: string;
+  /** How it was read (`backup-method.ts`). Release 0.5.0 has stored none of these three. */
+  readonly method?: "scan" | "audit" | "bitmap" | "unchanged" | undefined;
+  /** When all of it was last read. */
+  readonly scannedMs?: number | undefined;
+  /** What a stopped guest's files looked like. */
+  readonly stamps?: readonly string[] | undefined;
 }
+
+/** A file has the digest `sha256`. An image of a manifest of version 2 has the digests of its parts instead. */
+export interface FileDigests {
+  readonly bytes: number;
+  readonly sha256?: string | undefined;
+  readonly header?: string | undefined;
+  readonly body?: string | undefined;
+  readonly tables?: string | undefined;
+}
+
+/** The longest period that a backup begins. */
+export const levels = { quarter: 0, hour: 1, day: 2 } as const;
 
 /** The file `manifest.json`, which a backup writes last. It is stored, so its field names are fixed. */
 export interface Manifest {
-  readonly version: 1;
+  readonly version: 1 | 2;
   readonly guest: string;
   readonly uuid: string;
   /** Release 0.5.0 has stored none. */
@@ -29,7 +47,15 @@ export interface Manifest {
   /** The version of the guest's state record at that time. */
   readonly record?: { readonly epoch: number; readonly serial: number } | undefined;
   readonly disks: readonly BackedUpDisk[];
-  readonly files: Readonly<Record<string, { readonly bytes: number; readonly sha256: string }>>;
+  readonly files: Readonly<Record<string, FileDigests>>;
+  /** @default levels.day */
+  readonly level?: number | undefined;
+  /** The schedule has made it, and no operator. */
+  readonly isScheduled?: boolean | undefined;
+  /** A bitmap has once missed a write of this guest, so each of its backups is a scan. */
+  readonly distrustsBitmaps?: boolean | undefined;
+  /** Its guest agent has answered during the backup. */
+  readonly hadGuestAgent?: boolean | undefined;
   /** One sentence for each part of the guest that the backup lacks. */
   readonly leftOut: readonly string[];
 }
@@ -47,6 +73,8 @@ export interface Backup extends Manifest {
   readonly check?: BackupCheck | undefined;
   /** The id of its guest, or null if that is in doubt. Undefined until `withOwners` has assigned it. */
   readonly owner?: string | null | undefined;
+  /** Its folder has the file `suspect.json`: it rests on a bitmap that may have missed writes. */
+  readonly isSuspect?: boolean;
   /** The owner is not stored yet. */
   readonly isOwnerInferred?: boolean;
 }
@@ -123,22 +151,9 @@ export class GuestBackups {
   }
 
   lastGood(among: readonly Backup[]): Backup | undefined {
-    return among.find((backup) => this.problemOf(backup) === undefined);
-  }
-
-  /** Returns the base of the guest's next backup. A chain ends with its month, with damage and with a change of disks. */
-  parentFor(guest: GuestIdentity, targets: readonly string[], next: Folder): Backup | undefined {
-    const [last] = this.of(guest);
-    if (last === undefined || this.problemOf(last) !== undefined) return undefined;
-    const chain = this.chainOf(last);
-    const hasSameDisks = last.disks.map(({ target }) => target).join() === targets.join();
-    const isCurrent = chain.length < chainMax && monthOf(chain.at(-1) ?? last) === monthOf(next);
-    return hasSameDisks && isCurrent ? last : undefined;
+    return among.find((backup) => !backup.isSuspect && this.problemOf(backup) === undefined);
   }
 }
-
-/** Each further file of a chain slows every read, and is one more whose damage loses the newest backup. */
-const chainMax = 40;
 
 /** Returns the year and month in a backup's name, as one number. */
 export function monthOf({ name }: Pick<Folder, "name">): number {

@@ -16,6 +16,7 @@ export interface BackupChoice {
   readonly id?: string | undefined;
   /** The last backup up to this time counts. */
   readonly atMs?: number | undefined;
+  readonly acceptsSuspect?: boolean | undefined;
   /** The name of one backup. */
   readonly name?: string | undefined;
 }
@@ -66,6 +67,10 @@ export function chooseBackup(catalog: Catalog, choice: BackupChoice) {
   );
   if (later !== undefined && name === undefined)
     throw new Refusal(`the manifest of ${later.name} cannot be read; choose an earlier backup with --at`);
+  if (backup.isSuspect && !choice.acceptsSuspect)
+    throw new Refusal(
+      `the backup ${backup.name} may lack writes that QEMU had not recorded; choose another one, or add --force`,
+    );
   const missing = backups.missingBaseOf(backup);
   if (missing !== undefined)
     throw new Refusal(`the backup ${backup.name} is damaged: ${missing}; choose another one with --at`);

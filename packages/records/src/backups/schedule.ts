@@ -2,8 +2,7 @@
 import type { Backup } from "./catalog.ts";
 
 const hourMs = 3_600_000;
-/** A night, and half a day for the backups of one host. */
-export const overdueMs = 36 * hourMs;
+export const dayMs = 24 * hourMs;
 const verifiedMs = 7 * 24 * hourMs;
 /** Hosts' clocks differ, but a backup from further in the future has a wrong time and proves nothing. */
 const skewMs = hourMs;
@@ -24,18 +23,23 @@ export function isDue(times: BackupTimes, slotMs: number, nowMs: number): boolea
   return Math.max(credibleMs(times, nowMs), times.sinceMs) < slotMs;
 }
 
-export function isOverdue(times: BackupTimes, nowMs: number): boolean {
-  return nowMs - Math.max(credibleMs(times, nowMs), times.sinceMs) > overdueMs;
+/** Returns the last moment at which a guest's backup was to begin. Its periods count from the daily one. */
+export function slotOf(dailySlotMs: number, periodMs: number, nowMs: number): number {
+  return periodMs >= dayMs ? dailySlotMs : nowMs - ((nowMs - dailySlotMs) % periodMs);
 }
 
-/** A guest's first backup is verified at once, and all of them weekly. */
-export function needsVerification(backups: readonly Backup[], nowMs: number): boolean {
-  const isFresh = (ms: number) => Math.abs(nowMs - ms) < verifiedMs;
-  return (
-    backups.length > 0 &&
-    (backups.every(({ check }) => check === undefined) ||
-      backups.some(({ check, createdMs }) => !isFresh(check?.atMs ?? createdMs)))
-  );
+/** A host needs up to half a period for the backups of all its guests, and a short period may meet a long backup. */
+export function overdueMs(periodMs: number): number {
+  return periodMs + Math.max(periodMs / 2, hourMs);
+}
+
+export function isOverdue(times: BackupTimes, nowMs: number, periodMs = dayMs): boolean {
+  return nowMs - Math.max(credibleMs(times, nowMs), times.sinceMs) > overdueMs(periodMs);
+}
+
+/** Each backup is verified once when it is new, and then weekly. Returns the time of its next verification. */
+export function verificationMs({ check }: Backup, nowMs: number): number {
+  return check === undefined || check.atMs > nowMs + verifiedMs ? 0 : check.atMs + verifiedMs;
 }
 
 const mebibyte = 2 ** 20;

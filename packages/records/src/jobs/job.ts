@@ -49,6 +49,12 @@ const traits = {
   /** These two change nothing of a guest, so they never count as begun, and wait whenever they have to yield. */
   "back-up": { runsAnywhere: true },
   "verify-backups": { runsAnywhere: true },
+  "delete-backups": { runsAnywhere: true },
+  "test-backup": { runsAnywhere: true },
+  /** Checks the state to which an undone restore returns. */
+  "check-former": { isReversible: true, runsAnywhere: true },
+  /** Deletes the copy of another fleet's guest that a newer one has replaced. */
+  "delete-copy": { runsAnywhere: true },
   /** Gives a guest that is off its id, unless it has one. */
   identify: { isReversible: true, isRepeatable: true, onlyChecks: true, isDeferrable: true },
   /** Defines a renamed guest under its new name. */

@@ -13,6 +13,7 @@ import {
   writtenDisks,
   type XmlElement,
 } from "@berth/domain-xml";
+import { followRestore } from "../backups/last-restore.ts";
 import { type DiskFingerprint, type FoundDisk, fingerprintOf, isFound, isSameDisk } from "../disks.ts";
 import { withDigest } from "../firmware-digest.ts";
 import { continuesRecord } from "../identity/guest-id.ts";
@@ -106,7 +107,7 @@ export function* describe(
     { guest, uuid, xml, ...(inForce && { policy: inForce }), disks: [], firmware: [] },
     {
       ...held?.extension,
-      ...(isFollowed && { formerNames: undefined }),
+      ...(isFollowed && { formerNames: undefined, lastRestore: undefined }),
       keptMs: undefined,
       isReturning: undefined,
       formerUuids: formerUuids.slice(-rememberedMax),
@@ -150,6 +151,7 @@ export function* describe(
         sizes,
         shares,
         unopened,
+        lastRestore: followRestore(base.extension?.lastRestore, disks, isRunning),
         ...(isRunning && { detached: undefined }),
         unchecked: uncheckedElements(defined),
       },

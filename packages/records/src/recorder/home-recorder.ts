@@ -13,7 +13,7 @@ import { hasRequiredRecord } from "../identity/required-record.ts";
 import { type ExtensionChange, extended, type OffState } from "../record-extension.ts";
 import { Refusal } from "../refusal.ts";
 import { outlivedDisks } from "../start/outlived-disks.ts";
-import { idOf, isPredecessor, type StoredRecord } from "../state-record.ts";
+import { idOf, isPredecessor, type StateRecord, type StoredRecord } from "../state-record.ts";
 import { attempt, run, sleep, type Task, type TaskQueues } from "../task.ts";
 import { uuidIn } from "../written-disks.ts";
 import { type Content, describe } from "./describe.ts";
@@ -46,6 +46,11 @@ interface Dependencies {
 /** Delay before recording. It is longer than for a running guest, because operators' tools write files in steps. */
 const debounceMs = 100;
 const concurrency = 4;
+
+/** An undone restore brings the guest's snapshots back, and what was known of its replicas. */
+export type Restored = Pick<ExtensionChange, "history" | "lastRestore"> & {
+  readonly replicas?: StateRecord["replicas"] | undefined;
+};
 
 export class HomeRecorder {
   readonly #ports: HomePorts;
@@ -148,8 +153,9 @@ export class HomeRecorder {
    * @param id absent for a new guest
    * @throws Refusal unless the guest is kept off and runs nowhere
    */
-  recordRestore(guest: GuestId, epochFloor: number, id?: string): Task {
-    return this.#deps.queues.inTurn(guest, this.#recordRestore(guest, epochFloor, id));
+  recordRestore(guest: GuestId, epochFloor: number, id?: string, restored: Restored = {}): Task {
+    const { history = { packed: "", revertsTo: [] }, lastRestore, replicas } = restored;
+    return this.#deps.queues.inTurn(guest, this.#becomeHome(guest, { history, lastRestore }, epochFloor, id, replicas));
   }
 
   /**
@@ -190,10 +196,6 @@ export class HomeRecorder {
     yield* this.#deps.writer.commitAtHome(held, extended(held, { isHistoryDetached: true }));
   }
 
-  *#recordRestore(guest: GuestId, epochFloor: number, id: string | undefined): Task {
-    yield* this.#becomeHome(guest, { history: { packed: "", revertsTo: [] } }, epochFloor, id);
-  }
-
   *#recordFirst(guest: GuestId, epochFloor: number, id: string | undefined): Task {
     const ports = this.#ports;
     if (meantRecord(ports, guest) !== undefined) return;
@@ -203,7 +205,13 @@ export class HomeRecorder {
     yield* this.#becomeHome(guest, history, epochFloor, id);
   }
 
-  *#becomeHome(guest: GuestId, history: ExtensionChange, epochFloor: number, id: string | undefined): Task {
+  *#becomeHome(
+    guest: GuestId,
+    history: ExtensionChange,
+    epochFloor: number,
+    id: string | undefined,
+    replicas?: Restored["replicas"],
+  ): Task {
     const ports = this.#ports;
     const inactive = yield* ports.definition(guest, "inactive");
     if (inactive === undefined) throw new Refusal(`${guest} is not defined here`);
@@ -218,7 +226,11 @@ export class HomeRecorder {
       renamedFrom: undefined,
       sizes: undefined,
     } as const;
-    yield* this.#deps.writer.commitAsHome(extended(content, change), epochFloor, id);
+    yield* this.#deps.writer.commitAsHome(
+      extended({ ...content, ...(replicas && { replicas }) }, change),
+      epochFloor,
+      id,
+    );
     this.#removed.delete(guest);
     this.watch(guest);
   }

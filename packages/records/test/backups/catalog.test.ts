@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { type Backup, GuestBackups } from "../../src/backups/catalog.ts";
-import { backup, chain, damaged, db, disk, nameOf, verified } from "./example-backups.ts";
+import { GuestBackups } from "../../src/backups/catalog.ts";
+import { backup, damaged, db, disk, nameOf, verified } from "./example-backups.ts";
 
 describe("a guest's backups", () => {
   test("are found by its id alone, whatever their disks and series", () => {
@@ -22,14 +22,5 @@ describe("a guest's backups", () => {
     expect(all.map((each) => backups.isVerified(each))).toEqual([true, false, false, false]);
     expect(backups.lastGood(backups.all)).toBe(all[0]);
     expect(backups.nextSerial).toBe(6);
-  });
-
-  test("continue a chain only within its month, without damage, and with the same disks", () => {
-    const parent = (backups: readonly Backup[], day: number, targets = ["vda"]) =>
-      new GuestBackups(backups).parentFor(db, targets, { uuid: "u", name: nameOf(day) })?.serial;
-    expect(parent(chain(1, 2), 3)).toBe(2);
-    expect(parent(chain(1, 2), 32)).toBeUndefined();
-    expect(parent(chain(1, 2), 3, ["vda", "vdb"])).toBeUndefined();
-    expect(parent([backup(1, undefined, damaged), backup(2, 1)], 3)).toBeUndefined();
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { isDue, isOverdue, needsVerification, scratchReserve } from "../../src/backups/schedule.ts";
+import { isDue, isOverdue, overdueMs, scratchReserve, slotOf, verificationMs } from "../../src/backups/schedule.ts";
 import { backup, hourMs, timeOf } from "./example-backups.ts";
 
 describe("the schedule", () => {
@@ -20,11 +20,16 @@ describe("the schedule", () => {
     expect([overdue(timeOf(5), 36), overdue(timeOf(5), 37), overdue(timeOf(400), 0)]).toEqual([false, true, true]);
   });
 
-  test("verifies a first backup at once, and then weekly", () => {
-    const checked = backup(1, undefined, { check: { version: 1, atMs: timeOf(1) } });
-    expect(needsVerification([], timeOf(1))).toBe(false);
-    expect(needsVerification([backup(1)], timeOf(1))).toBe(true);
-    expect([7, 8].map((day) => needsVerification([checked, backup(2, 1)], timeOf(day)))).toEqual([false, true]);
+  test("verifies each backup at once, and then weekly", () => {
+    const checked = (day: number) => backup(1, undefined, { check: { version: 1, atMs: timeOf(day) } });
+    const times = [backup(1), checked(1), checked(30)].map((each) => verificationMs(each, timeOf(2)));
+    expect(times).toEqual([0, timeOf(8), 0]);
+  });
+
+  test("counts a short period from the daily time, and derives from it when a backup is overdue", () => {
+    const slots = [4 * hourMs, 24 * hourMs].map((periodMs) => slotOf(timeOf(1), periodMs, timeOf(1) + 9 * hourMs));
+    expect(slots).toEqual([timeOf(1) + 8 * hourMs, timeOf(1)]);
+    expect([0.25, 4, 24].map((hours) => overdueMs(hours * hourMs) / hourMs)).toEqual([1.25, 6, 36]);
   });
 
   test("reserves scratch space for three seconds of writes, but hardly more than the disks can still take", () => {

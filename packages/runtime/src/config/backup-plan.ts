@@ -19,6 +19,10 @@ export const backupPlanSchema = z.object({
   at: z.string().regex(/^(?:[01]\d|2[0-3]):[0-5]\d$/, "a time such as 02:00 is needed"),
   keepDays: z.int().min(1).max(36_500),
   keepMonths: z.int().min(0).max(1_200),
+  /** Chains end after `keepDays`. Without it, as in a set-up of release 0.5.0, only a new month ends one. */
+  endsChains: z.boolean().optional(),
+  /** When `at` was last changed. The new time does not apply to the past. */
+  atSinceMs: z.int().optional(),
   /** A local directory for what guests overwrite during their backups. */
   scratch: directory.optional(),
   /** The public half of the recovery key, in base64url. */

@@ -3,50 +3,12 @@
  * those of the machines. Only child processes touch it, because it may hang. Only `berth backup setup` creates it, and
  * its marker names each set-up that has chosen it, so nothing is written below a mount point that has lost its mount.
  */
-import {
-  type Backup,
-  type BackupCheck,
-  type Catalog,
-  type Folder,
-  folderName,
-  type Manifest,
-} from "@berth/records/backups/catalog";
+
+import type { Backup, BackupCheck, Catalog, Folder } from "@berth/records/backups/catalog";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import { runTool, ToolError, type ToolOptions } from "../run-tool.ts";
-
-const backupName = z.string().regex(folderName);
-const fileName = z.string().regex(/^\w[\w.-]{0,127}$/);
-const count = z.int().nonnegative();
-
-const manifestSchema = z.object({
-  version: z.literal(1),
-  guest: z.string().min(1).max(256),
-  uuid: z.guid(),
-  guestId: z.string().max(128).optional(),
-  series: backupName,
-  serial: count,
-  createdMs: count.max(8e15),
-  host: z.string(),
-  parent: backupName.optional(),
-  record: z.object({ epoch: count, serial: count }).optional(),
-  disks: z
-    .array(
-      z.object({
-        target: fileName,
-        bytes: count,
-        place: z.string(),
-        shared: z.boolean(),
-        ids: z.array(z.string()),
-        inode: z.string().exactOptional(),
-      }),
-    )
-    .min(1),
-  files: z.record(fileName, z.object({ bytes: count, sha256: z.string().length(64) })),
-  leftOut: z.array(z.string()),
-}) satisfies z.ZodType<Manifest>;
-
-const checkSchema = z.object({ version: z.literal(1), atMs: count, problem: z.string().optional() });
+import { catalogScript, ownersFile, parseCatalog, parsed, suspectFile } from "./catalog-files.ts";
 
 /** `stamp` is the id of the last set-up, and `earlier` has those before it, newest first. */
 const markerSchema = z.object({ stamp: z.string(), earlier: z.array(z.string()).default([]) });
@@ -58,10 +20,6 @@ const markerSchema = z.object({ stamp: z.string(), earlier: z.array(z.string()).
 export type FolderProof = { readonly setUp: string } | { readonly besides: string };
 
 const marker = "berth-backups.json";
-/** Has the guests of a UUID's backups whose manifests state none. Null stands for a guest in doubt. */
-const ownersFile = "owners.json";
-const ownersSchema = z.object({ version: z.literal(1), owners: z.record(z.string(), z.string().nullable()) });
-type Owners = z.infer<typeof ownersSchema>;
 const [absentCode, unprovenCode] = [90, 91];
 /** A host that was away for this many set-ups makes no backup until it has the newest setting. */
 const earlierMax = 32;
@@ -74,9 +32,6 @@ const readerMinutes = 8 * 24 * 60;
 
 export class BackupDirectory {
   readonly path: string;
-  /** The parsed manifests and checks, by their path, size and time. */
-  #parsed = new Map<string, unknown>();
-
   readonly #proof: () => FolderProof | undefined;
 
   constructor(path: string, proof: () => FolderProof | undefined = () => undefined) {
@@ -132,58 +87,33 @@ export class BackupDirectory {
     return read === "read" || ((Number.parseInt(folder, 8) << 2) & Number.parseInt(file, 8) & 0o044) !== 0;
   }
 
-  /** @param uuid limits the result to one UUID */
-  async catalog(uuid?: string): Promise<Catalog> {
-    // An operator may have moved a guest's folder to a larger disk, and left a link.
-    const script = `find -L . -ignore_readdir_race -mindepth 1 -maxdepth 3 ! -path "./$1" ! -path "./$1/*" -prune -o \\
-      \\( -type d -o -name manifest.json -o -name check.json -o -name ${ownersFile} \\) -printf '%P %T@ %s\\n'`;
-    const lines = (await this.#readAll(script, [uuid ?? "*-*-*-*-*"])).split("\n");
-    const stamps = new Map(lines.map((line) => [line.split(" ")[0] ?? "", line]));
-    await this.#load(
-      [...stamps].filter(([path]) => path.endsWith(".json")),
-      uuid === undefined,
-    );
-    const [backups, unreadable, unfinished]: [
-      Backup[],
-      Catalog["unreadable"][number][],
-      Catalog["unfinished"][number][],
-    ] = [[], [], []];
-    for (const [path, line] of stamps) {
-      const [own = "", name = "", file] = path.split("/");
-      if (file !== undefined || !folderName.test(name)) continue;
-      const [stamp, folder] = [stamps.get(`${path}/manifest.json`), { uuid: own, name }];
-      const manifest = this.#parsed.get(stamp ?? "") as Manifest | undefined;
-      const check = this.#parsed.get(stamps.get(`${path}/check.json`) ?? "") as BackupCheck | undefined;
-      if (stamp === undefined) unfinished.push({ ...folder, modifiedMs: 1_000 * Number(line.split(" ")[1]) });
-      else if (manifest?.uuid !== own) unreadable.push({ ...folder, createdMs: timeIn(name) });
-      else {
-        const { owners } = (this.#parsed.get(stamps.get(`${own}/${ownersFile}`) ?? "") ?? {}) as Partial<Owners>;
-        backups.push({ ...manifest, name, check, owner: manifest.guestId ?? owners?.[name] });
-      }
-    }
-    return { backups, unreadable, unfinished };
+  /** Reads the folder of one UUID. */
+  async catalog(uuid: string): Promise<Catalog> {
+    return parseCatalog(uuid, await this.#readAll(catalogScript, [uuid]));
   }
 
-  /** A file that cannot be read must not hide the others, and is tried again next time. */
-  async #load(files: readonly (readonly [path: string, stamp: string])[], areAll: boolean): Promise<void> {
-    const unknown = files.filter(([, stamp]) => !this.#parsed.has(stamp));
-    const input = unknown.map(([path]) => `${path}\0`).join("");
-    const output = input && (await this.#readAll("xargs -0 grep -asH '' -- || true", [], { input }));
-    const texts = Map.groupBy(output.split("\n"), (line) => line.slice(0, line.indexOf(":")));
-    for (const [path, stamp] of unknown) {
-      const text = texts.get(path)?.map((line) => line.slice(path.length + 1));
-      const schema = path.endsWith("check.json")
-        ? checkSchema
-        : path.endsWith(ownersFile)
-          ? ownersSchema
-          : manifestSchema;
-      const { data } = schema.safeParse(parsed(text?.join("\n") ?? ""));
-      if (data !== undefined) this.#parsed.set(stamp, data);
-    }
-    if (areAll)
-      this.#parsed = new Map(
-        files.flatMap(([, stamp]) => (this.#parsed.has(stamp) ? [[stamp, this.#parsed.get(stamp)]] : [])),
-      );
+  /** Returns each UUID that has a folder, with a value that changes whenever a file is added to one of its backups. */
+  async stamps(): Promise<ReadonlyMap<string, string>> {
+    // An operator may have moved a guest's folder to a larger disk, and left a link.
+    const script = `find -L . -ignore_readdir_race -mindepth 1 -maxdepth 2 -path './*-*-*-*-*' -type d -printf '%P %T@\\n' |
+      awk -F '[/ .]' '{ count[$1]++; sum[$1] += $(NF - 1) % 1e6 + substr($NF, 1, 6) } END { for (each in count) printf "%s %d.%.0f\\n", each, count[each], sum[each] }'`;
+    const lines = (await this.#readAll(script, [])).match(/^[\da-f-]{36} \S+$/gim) ?? [];
+    return new Map(lines.map((line) => line.split(" ") as [string, string]));
+  }
+
+  /** Returns the UUIDs with a manifest that may be of a guest of this name. */
+  async uuidsMentioning(guest: string): Promise<readonly string[]> {
+    const script = `for each in *-*-*-*-*; do ! grep -qsF -- "$1" "$each"/*/manifest.json || echo "$each"; done`;
+    return (await this.#readAll(script, [JSON.stringify(guest)])).match(/^[\da-f-]{36}$/gim) ?? [];
+  }
+
+  /** Removes the files of a backup that has no manifest yet. */
+  async empty({ uuid, name }: Folder, signal: AbortSignal): Promise<void> {
+    await this.#run('[ -e "$1/manifest.json" ] || rm -f "$1"/*', [`${uuid}/${name}`], { signal });
+  }
+
+  markSuspect({ uuid, name }: Folder): Promise<void> {
+    return this.write(`${uuid}/${name}/${suspectFile}`, `${JSON.stringify({ version: 1 })}\n`);
   }
 
   /** Fails if the folder exists, so that no two hosts write to one. */
@@ -295,15 +225,3 @@ const problems: Readonly<Partial<Record<ToolError["exit"], string>>> = {
 
 const ignore = () => {};
 const hostFolder = (host: string) => `hosts/${encodeURIComponent(host).replace(/^\./, "%2E")}`;
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-}
-
-function timeIn(name: string): number {
-  return Date.parse(name.replace(/^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\d)Z.*/, "$1-$2-$3:$4:$5Z"));
-}

@@ -2,6 +2,7 @@
  * Serves an image read-only over NBD. Its reader can then be another user, as `root_squash` requires. The server takes
  * no lock, so it keeps no guest from starting; the caller must discard what it has read after such a start.
  */
+
 import { existsSync } from "node:fs";
 import { chmod, mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -9,25 +10,31 @@ import { setTimeout as delay } from "node:timers/promises";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type ImageFile, nbdImage, nodeOf } from "../image-files.ts";
 import { runTool } from "../run-tool.ts";
+import { hasStorageUsers } from "../storage-user.ts";
 import { copyTimeoutMs } from "../write-watch.ts";
+import { threadsMax } from "./writer/clusters.ts";
 
 const pollMs = 10;
 
-/** @param use gets a signal that also aborts if the server ends */
+/**
+ * @param use gets a signal that also aborts if the server ends
+ * @param at the path of the socket, in a directory that only its readers can enter
+ */
 export async function serveImage<Result>(
   image: ImageFile,
   signal: AbortSignal,
   use: (served: ImageFile, signal: AbortSignal) => Promise<Result>,
+  at?: string,
 ): Promise<Result> {
   // Only root, and its tools that keep the right to search directories, get past the outer directory.
   const outer = await mkdtemp(`${tmpdir()}/berth-export-`);
-  const [socket, pidFile, ended] = [`${outer}/open/nbd`, `${outer}/open/pid`, new AbortController()];
+  const [socket, pidFile, ended] = [at ?? `${outer}/open/nbd`, `${outer}/open/pid`, new AbortController()];
   const serving = AbortSignal.any([signal, ended.signal]);
   try {
     await mkdir(`${outer}/open`);
     await chmod(`${outer}/open`, 0o777);
     const files = [`--socket=${socket}`, `--pid-file=${pidFile}`];
-    const args = ["--read-only", "--persistent", "--shared=4", ...files, ...argumentsOf(image)];
+    const args = ["--read-only", "--persistent", `--shared=${threadsMax + 4}`, ...files, ...argumentsOf(image)];
     runTool(["nice", "-n", "20", "qemu-nbd", ...args], { timeoutMs: copyTimeoutMs, signal: serving }).then(
       () => ended.abort(new AgentError("OPERATION_FAILED", "qemu-nbd has ended")),
       (error: unknown) => ended.abort(error),
@@ -45,8 +52,18 @@ export async function serveImage<Result>(
     return result;
   } finally {
     ended.abort();
-    await rm(outer, { recursive: true, force: true });
+    await Promise.all([outer, socket].map((path) => rm(path, { recursive: true, force: true })));
   }
+}
+
+/** Gives a tool access to an image that only root can read. It needs a server only if it may run as another user. */
+export function readImageAsAnyUser<Result>(
+  image: ImageFile,
+  signal: AbortSignal,
+  use: (readable: ImageFile, signal: AbortSignal) => Promise<Result>,
+): Promise<Result> {
+  if (hasStorageUsers()) return serveImage(image, signal, use);
+  return use({ path: argumentsOf(image).at(-1) as string, format: image.format }, signal);
 }
 
 function argumentsOf(image: ImageFile): readonly string[] {

@@ -1,5 +1,7 @@
 /** Does at the set-up what each night will do, so that unfit storage is refused while an operator is there. */
+
 import { randomUUID } from "node:crypto";
+import type { Backup } from "@berth/records/backups/catalog";
 import { AgentError } from "@berth/runtime/agent-error";
 import { classifyDisk, diskHost } from "../classify.ts";
 import { missingMountAbove } from "../missing-mount.ts";
@@ -8,6 +10,7 @@ import type { StorageUser } from "../storage-user.ts";
 import type { BackupDirectory } from "./backup-directory.ts";
 import { BackupImages } from "./backup-images.ts";
 import { serveImage } from "./image-server.ts";
+import { exportBytes, type NbdAddress } from "./writer/nbd-client.ts";
 
 const rehearsalMs = 120_000;
 
@@ -18,16 +21,28 @@ export async function rehearseBackup(
 ): Promise<void> {
   const [uuid, signal] = [`rehearsal.${randomUUID().slice(0, 8)}`, AbortSignal.timeout(rehearsalMs)];
   const folders = ["full", "increment"].map((name) => ({ uuid, name }));
+  const base: Backup[] = [];
   try {
-    for (const [index, folder] of folders.entries()) {
+    for (const folder of folders) {
       await directory.create(folder, signal);
       await directory.write(`${uuid}/${folder.name}/disk`, folder.name.repeat(512), signal);
       if (!withImages) continue;
       const images = new BackupImages(directory, folder);
-      const file = await serveImage({ path: directory.pathOf(folder, "disk"), format: "raw" }, signal, (image, inner) =>
-        images.write("vda", image, folders[index - 1]?.name, { signal: inner, onProgress: () => {} }),
+      const progress = { signal, onProgress: () => {} };
+      const { files } = await serveImage(
+        { path: directory.pathOf(folder, "disk"), format: "raw" },
+        signal,
+        async ({ nbd }) =>
+          images.write(
+            "vda",
+            { source: nbd, diskBytes: await exportBytes(nbd as NbdAddress), base, since: [] },
+            progress,
+          ),
       );
-      await images.digest(file, signal, true);
+      const backup = { ...folder, files, disks: [] } as unknown as Backup;
+      const damage = await images.findDamage(backup, progress);
+      if (damage !== undefined) throw new AgentError("OPERATION_FAILED", `in a trial backup, ${damage}`);
+      base.unshift(backup);
     }
   } catch (cause) {
     if (!signal.aborted) throw cause;

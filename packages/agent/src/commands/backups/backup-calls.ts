@@ -1,7 +1,8 @@
 import { fleetSettingSchema } from "@berth/runtime/config/fleet-settings";
 import * as z from "zod";
 import { declareCalls, jobCallDefaults } from "../../core/call-table.ts";
-import { backupSourceSchema } from "../../guests/guest-calls.ts";
+import { formerSourceSchema, stateSourceSchema } from "../../guests/guest-calls.ts";
+import { formerStateSchema } from "./former-state.ts";
 
 /** Only hosts with the feature `backups` have these calls. */
 export const backupCalls = declareCalls(jobCallDefaults, {
@@ -23,7 +24,8 @@ export const backupCalls = declareCalls(jobCallDefaults, {
     { timeoutMs: 150_000 },
   ],
   /** Has a host fetch the firmware state of a restore, so that it can finish the job without the backup and its key. */
-  fetchFirmware: [z.object({ id: z.uuid(), source: backupSourceSchema }), z.object({}), { timeoutMs: 10_000 }],
+  fetchFirmware: [z.object({ id: z.uuid(), source: stateSourceSchema }), z.object({}), { timeoutMs: 10_000 }],
+  formerState: [formerSourceSchema, formerStateSchema, { timeoutMs: 10_000 }],
   /** Asks the origin of a restore for the key of its backup's TPM state. */
   tpmKey: [z.object({ id: z.string(), ephemeral: z.string().length(43) }), z.object({ key: z.string() })],
 });

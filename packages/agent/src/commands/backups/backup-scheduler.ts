@@ -6,20 +6,22 @@
 import { type GuestId, type HostId, versionHost } from "@berth/claims";
 import type { GuestPromise } from "@berth/model";
 import type { Report } from "@berth/p2p/schemas/host-reports";
-import { type Backup, type Catalog, GuestBackups } from "@berth/records/backups/catalog";
-import { expiredFolders } from "@berth/records/backups/retention";
-import { isDue, needsVerification } from "@berth/records/backups/schedule";
-import { backupJobName, isFinished } from "@berth/records/jobs/job";
+import { isDue, slotOf } from "@berth/records/backups/schedule";
+import { guestOf, isFinished } from "@berth/records/jobs/job";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { BackupPlan } from "@berth/runtime/config/backup-plan";
 import type { HostContext } from "../../core/host-context.ts";
 import { ReplicatedValue } from "../../core/replicated-value.ts";
 import type { NoticeOf, Service } from "../../core/service.ts";
+import { periodOf } from "../../guests/backup-period.ts";
 import type { GuestJob } from "../../jobs/engine/job-schema.ts";
 import { commandText, type GuestCommand } from "../command-table.ts";
 import type { JobApi } from "../plan-job.ts";
 import { reachableHosts, type TaskDependencies } from "../shared/task-context.ts";
+import { prune } from "./backup-pruning.ts";
 import { lastSlotMs } from "./daily-slot.ts";
+import { FirstSeen } from "./first-seen.ts";
+import { FolderSummaries, shortened } from "./folder-summaries.ts";
 import { knownGuest, promisedGuests, whyExcluded, whyNotInPlain } from "./guest-identity.ts";
 
 interface Dependencies extends TaskDependencies, Pick<HostContext, "clock"> {
@@ -35,10 +37,7 @@ type GuestState = Report<"backups">["guests"][number];
 interface Reading {
   readonly plan: BackupPlan;
   readonly atMs: number;
-  /** Changes when the catalog may have changed in a way that concerns this host. */
-  readonly occasion: string;
-  readonly catalog?: Catalog;
-  readonly byUuid: ReadonlyMap<string, GuestBackups>;
+  readonly isKeeper: boolean;
   readonly problem?: string;
   readonly isExposed?: boolean;
 }
@@ -53,6 +52,8 @@ interface Attempt {
 const scheduleOperator = "the backup schedule";
 const minuteMs = 60_000;
 const readingMs = { good: 10 * minuteMs, failed: minuteMs };
+/** A backup also expires while its folder does not change. */
+const pruningMs = 3 * 60 * minuteMs;
 /** An attempt may read a whole disk before it fails. */
 const retryMs = { failed: 60 * minuteMs, interrupted: minuteMs / 4, refused: 5 * minuteMs };
 
@@ -60,8 +61,15 @@ export class BackupScheduler implements Service {
   readonly tickMs = 2_000;
   readonly replicated: ReplicatedValue<"backups">;
   readonly #deps: Dependencies;
-  /** When each guest was first promised. Those of the first policy may be of any age. */
-  #firstSeenMs: Map<GuestId, number> | undefined;
+  readonly #firstSeen: FirstSeen;
+  readonly #folders: FolderSummaries;
+  /** The folders that a job has changed, or whose guests have come to this host. */
+  readonly #changed = new Set<string>();
+  #ownUuids: ReadonlySet<string> = new Set();
+  #isRefreshDue = false;
+  /** The folders to prune, and the circumstances under which all were last added. */
+  readonly #unpruned = new Set<string>();
+  #pruningOccasion = "";
   /** The refusals and the earliest next attempts, by command. */
   readonly #attempts = new Map<string, Attempt>();
   readonly #endedJobs = new Set<string>();
@@ -73,6 +81,8 @@ export class BackupScheduler implements Service {
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
+    this.#firstSeen = new FirstSeen(dependencies.config.stateDir);
+    this.#folders = new FolderSummaries(dependencies.backups);
     this.replicated = new ReplicatedValue(dependencies, "backups", () => this.#notice);
   }
 
@@ -83,25 +93,32 @@ export class BackupScheduler implements Service {
     if (plan === undefined && this.#notice?.isSetUp) this.#publish({ isSetUp: false, guests: [] });
     if (plan === undefined || !home.hypervisor || policy.inForce.generation === 0) return;
     const [promises, hosts] = [promisedGuests(this.#deps), reachableHosts(this.#deps)];
-    this.#noteNewGuests(promises);
+    this.#firstSeen.note([...promises.keys()]);
     const own = [...promises.values()].filter(({ name }) => (this.#hostOf(name, hosts) ?? hosts[0]) === home.self);
+    const isKeeper = hosts[0] === home.self;
+    const uuids = new Set(own.flatMap((promise) => knownGuest(this.#deps, promise)?.uuid ?? []));
+    for (const uuid of uuids.difference(this.#ownUuids)) this.#changed.add(uuid);
+    this.#ownUuids = uuids;
     const jobs = this.#deps.jobs.store.replica.all().filter(({ steps }) => steps.some(({ kind }) => isOfBackups(kind)));
-    this.#noteEndedJobs(jobs);
-    const occasion = [...own.map(({ name }) => name), ...this.#endedJobs].join();
+    this.#noteEndedJobs(jobs, isKeeper);
     const reading = this.#reading?.plan === plan ? this.#reading : undefined;
-    const isCurrent = reading?.occasion === occasion;
-    if (!isCurrent || performance.now() - reading.atMs > readingMs[reading.catalog ? "good" : "failed"])
-      void this.#read(plan, occasion, hosts[0] === home.self);
+    const isOld = (ms: number) => performance.now() - ms > readingMs[reading?.problem ? "failed" : "good"];
+    this.#isRefreshDue ||= !this.#isReading && (reading?.isKeeper !== isKeeper || isOld(reading.atMs));
+    if (this.#isRefreshDue || this.#changed.size > 0) void this.#read(plan, isKeeper);
     if (reading === undefined) return;
-    const guests = own.map((promise) => this.#stateOf(promise, reading));
     const { problem, isExposed } = reading;
+    // The state of a guest whose folder is being read would be that before its last backup.
+    if (this.#isReading && problem === undefined) return;
+    const guests = own.map((promise) => this.#stateOf(promise, plan));
     this.#publish({ isSetUp: true, guests, ...(problem && { problem }), ...(isExposed && { isExposed }) });
     const isBusy = jobs.some((job) => job.host === home.self && !isFinished(job) && job.waitsFor === undefined);
-    if (!isCurrent || isBusy || this.#isSubmitting || !reading.catalog || !this.#hasLease()) return;
+    if (problem !== undefined || !this.#hasLease()) return;
+    if (isKeeper) void this.#prune(plan);
+    if (isBusy || this.#isSubmitting) return;
     const isFree = (command: GuestCommand) =>
       (this.#attempts.get(commandText(command))?.notBeforeMs ?? 0) <= performance.now() &&
       !jobs.some((job) => !isFinished(job) && job.command === commandText(command));
-    const next = [...this.#dueBackups(guests, plan, hosts), ...this.#dueVerifications(own, promises, reading, hosts)];
+    const next = [...this.#dueBackups(own, guests, plan, hosts), ...this.#dueVerifications(own, promises, isKeeper)];
     const command = next.find(isFree);
     if (command !== undefined) void this.#submit(command);
   }
@@ -117,26 +134,24 @@ export class BackupScheduler implements Service {
     return reachable.find((host) => (owner ? host === owner : versionHost(host) === last));
   }
 
-  #noteNewGuests(promises: ReadonlyMap<GuestId, GuestPromise>): void {
-    const before = this.#firstSeenMs;
-    this.#firstSeenMs = new Map(
-      [...promises.keys()].map((name) => [name, before ? (before.get(name) ?? Date.now()) : 0]),
-    );
-  }
-
-  /** Other hosts' backups concern other guests, but a verification or a restore may concern any. */
-  #noteEndedJobs(jobs: readonly GuestJob[]): void {
-    const ended = jobs
-      .filter((job) => isFinished(job) && (job.host === this.#deps.home.self || job.steps[0]?.kind !== "back-up"))
-      .sort((a, b) => a.createdMs - b.createdMs);
-    for (const id of this.#endedJobs) if (!ended.some((job) => job.id === id)) this.#endedJobs.delete(id);
-    for (const { id, command, failure, createdMs } of ended.filter((job) => !this.#endedJobs.has(job.id))) {
+  #noteEndedJobs(jobs: readonly GuestJob[], isKeeper: boolean): void {
+    const ended = jobs.filter(isFinished).sort((a, b) => a.createdMs - b.createdMs);
+    const ids = new Set(ended.map(({ id }) => id));
+    for (const id of this.#endedJobs) if (!ids.has(id)) this.#endedJobs.delete(id);
+    for (const job of ended.filter(({ id }) => !this.#endedJobs.has(id))) {
+      const { id, command, failure, createdMs, host, steps } = job;
       this.#endedJobs.add(id);
+      const promise = promisedGuests(this.#deps).get(guestOf(job).replace(/^verification\//, ""));
+      const uuid = promise && knownGuest(this.#deps, promise)?.uuid;
+      // A job on a deleted guest, or on all guests, may concern any folder.
+      if (uuid === undefined) this.#isRefreshDue = true;
+      else if (isKeeper || this.#ownUuids.has(uuid)) this.#changed.add(uuid);
+      if (host !== this.#deps.home.self && steps[0]?.kind === "back-up") continue;
       const isCanceled = failure?.message.endsWith("canceled") === true;
       const isInterrupted = !isCanceled && (failure?.code === "ABORTED" || failure?.message.includes("interrupted"));
-      const notBeforeMs = performance.now() + retryMs[isInterrupted || !failure ? "interrupted" : "failed"];
+      const failedMs = Math.min(retryMs.failed, promise ? periodOf(promise) : retryMs.failed);
       this.#attempts.set(command, {
-        notBeforeMs,
+        notBeforeMs: performance.now() + (isInterrupted || !failure ? retryMs.interrupted : failedMs),
         ...(failure === undefined && createdMs <= Date.now() && { doneMs: createdMs }),
         ...(failure && !isInterrupted && !isCanceled && { problem: failure.message }),
       });
@@ -145,78 +160,60 @@ export class BackupScheduler implements Service {
       if (performance.now() - notBeforeMs > 24 * retryMs.failed) this.#attempts.delete(command);
   }
 
-  async #read(plan: BackupPlan, occasion: string, isKeeper: boolean): Promise<void> {
+  /** After a failure, what was read before remains the last that is known. */
+  async #read(plan: BackupPlan, isKeeper: boolean): Promise<void> {
     if (this.#isReading) return;
-    this.#isReading = true;
-    const directory = this.#deps.backups.directory();
-    const found = await Promise.all([this.#deps.backups.catalog(), !plan.mayBeExposed && directory.isExposed()]).then(
-      ([catalog, isExposed]) => ({ catalog, isExposed, byUuid: GuestBackups.byUuid(catalog) }),
-      // What was read before remains the last that is known.
-      (error: unknown) => ({ byUuid: this.#reading?.byUuid ?? new Map(), problem: shortened(reasonOf(error)) }),
-    );
-    this.#reading = { plan, occasion, atMs: performance.now(), ...found };
+    const [isWhole, changed] = [this.#isRefreshDue || this.#reading?.problem !== undefined, [...this.#changed]];
+    [this.#isReading, this.#isRefreshDue] = [true, false];
+    this.#changed.clear();
+    try {
+      const read = isWhole ? await this.#folders.refresh(isKeeper ? undefined : this.#ownUuids) : [];
+      for (const uuid of changed) if (!read.includes(uuid)) await this.#folders.read(uuid);
+      for (const uuid of isKeeper ? [...read, ...changed] : []) this.#unpruned.add(uuid);
+      const isExposed = isWhole && !plan.mayBeExposed && (await this.#deps.backups.directory().isExposed());
+      if (isWhole) this.#reading = { plan, isKeeper, atMs: performance.now(), isExposed };
+    } catch (error) {
+      this.#reading = { plan, isKeeper, atMs: performance.now(), problem: shortened(reasonOf(error)) };
+    }
     this.#isReading = false;
-    if (isKeeper && "catalog" in found && plan === this.#deps.backups.plan) await this.#prune(found.catalog, plan);
   }
 
-  #stateOf(promise: GuestPromise, { plan, byUuid, catalog }: Reading): GuestState {
+  #stateOf(promise: GuestPromise, plan: BackupPlan): GuestState {
     const [guest, known] = [promise.name, knownGuest(this.#deps, promise)];
-    const backups = byUuid.get(known?.uuid ?? "");
-    const own = (known && backups?.of(known)) ?? [];
-    const last = backups?.lastGood(own);
-    const excluded = whyExcluded(promise, known);
-    const times = {
-      sinceMs: Math.max(plan.sinceMs, this.#firstSeenMs?.get(guest) ?? 0),
-      ...(last && { lastMs: last.createdMs }),
-    };
+    const folder = this.#folders.all.get(known?.uuid ?? "");
+    const summary = folder?.guests.get(known?.id) ?? folder?.otherwise;
+    const state = { guest, sinceMs: Math.max(plan.sinceMs, this.#firstSeen.msOf(guest)), ...summary };
     // An operator sees the failure of a further backup in its command.
     const failure =
-      isDue(times, lastSlotMs(plan.at, Date.now()), Date.now()) &&
-      this.#attempts.get(commandText({ kind: "back-up", guest }));
+      isDue(state, slotFor(promise, plan), Date.now()) && this.#attempts.get(commandText({ kind: "back-up", guest }));
     const problem = whyNotInPlain(promise, known?.isEncrypted === true) ?? (failure ? failure.problem : undefined);
-    const damaged = own.find((backup) => backups?.problemOf(backup) !== undefined);
-    const unreadable = catalog?.unreadable.find(({ uuid }) => uuid === known?.uuid);
-    const damage =
-      (damaged && `${damaged.name}: ${backups?.problemOf(damaged)}`) ??
-      (unreadable && `${unreadable.name}: its manifest cannot be read`);
-    const isReplaced = damaged ? (last?.serial ?? 0) > damaged.serial : (last?.name ?? "") > (unreadable?.name ?? "");
-    return {
-      guest,
-      ...times,
-      ...(excluded ? { excluded } : problem && { problem: shortened(problem) }),
-      ...(damage && { damage: shortened(damage), ...(isReplaced && { isReplaced }) }),
-      ...(last?.leftOut[0] && { leftOut: shortened(last.leftOut.join(" ")) }),
-    };
+    const excluded = whyExcluded(promise, known);
+    return { ...state, ...(excluded ? { excluded } : problem && { problem: shortened(problem) }) };
   }
 
-  #dueBackups(guests: readonly GuestState[], plan: BackupPlan, hosts: readonly HostId[]): GuestCommand[] {
-    const nowMs = Date.now();
-    const slotMs = lastSlotMs(plan.at, nowMs);
-    const canRun = (guest: GuestId) =>
-      this.#hostOf(guest, hosts) !== undefined || this.#deps.startCheck.recordOf(guest) === undefined;
-    // A backup that has succeeded is not repeated, even if the catalog does not count it. Status reports that guest.
-    const hasSucceeded = (guest: GuestId) =>
-      (this.#attempts.get(commandText({ kind: "back-up", guest }))?.doneMs ?? 0) >= slotMs;
-    return guests
-      .filter((state) => state.excluded === undefined && isDue(state, slotMs, nowMs))
-      .filter(({ guest }) => canRun(guest) && !hasSucceeded(guest))
+  /** @param states in the order of `own` */
+  #dueBackups(own: readonly GuestPromise[], states: readonly GuestState[], plan: BackupPlan, hosts: readonly HostId[]) {
+    const due = states.filter((state, index) => {
+      const [{ guest }, slotMs] = [state, slotFor(own[index] as GuestPromise, plan)];
+      if (state.excluded !== undefined || !isDue(state, slotMs, Date.now())) return false;
+      // A backup that has succeeded is not repeated, even if the catalog does not count it. Status reports that guest.
+      const hasSucceeded = (this.#attempts.get(commandText({ kind: "back-up", guest }))?.doneMs ?? 0) >= slotMs;
+      const canRun = this.#hostOf(guest, hosts) !== undefined || this.#deps.startCheck.recordOf(guest) === undefined;
+      return canRun && !hasSucceeded;
+    });
+    return due
       .sort((a, b) => (a.lastMs ?? 0) - (b.lastMs ?? 0))
-      .map(({ guest }) => ({ kind: "back-up", guest }));
+      .map(({ guest }): GuestCommand => ({ kind: "back-up", guest, scheduled: true }));
   }
 
-  #dueVerifications(
-    own: readonly GuestPromise[],
-    all: ReadonlyMap<GuestId, GuestPromise>,
-    { byUuid }: Reading,
-    hosts: readonly HostId[],
-  ): GuestCommand[] {
-    const due = [...byUuid].filter(([, backups]) => needsVerification(backups.all, Date.now()));
+  #dueVerifications(own: readonly GuestPromise[], all: ReadonlyMap<GuestId, GuestPromise>, isKeeper: boolean) {
+    const due = [...this.#folders.all].filter(([, { verificationMs }]) => verificationMs <= Date.now());
     if (due.length === 0) return [];
     const promises = new Map([...all.values()].map((promise) => [knownGuest(this.#deps, promise)?.uuid, promise]));
-    return due.flatMap(([uuid, { all: backups }]) => {
+    return due.flatMap(([uuid, { name }]): GuestCommand[] => {
       const promise = promises.get(uuid);
-      const isOwn = promise === undefined ? hosts[0] === this.#deps.home.self : own.includes(promise);
-      return isOwn ? { kind: "verify-backups", guest: (backups[0] as Backup).guest } : [];
+      const isOwn = promise === undefined ? isKeeper : own.includes(promise);
+      return isOwn ? [{ kind: "verify-backups", guest: name, due: true }] : [];
     });
   }
 
@@ -233,50 +230,24 @@ export class BackupScheduler implements Service {
   }
 
   /** A host without a lease may not know of a restore or a backup that has begun. */
-  async #prune(catalog: Catalog, plan: BackupPlan): Promise<void> {
-    const { backups, eventLog } = this.#deps;
-    if (this.#isPruning || !this.#hasLease()) return;
-    const isInUse = (uuid: string) =>
-      backups
-        .openJobs()
-        .some(
-          ({ guests, steps }) =>
-            guests.includes(backupJobName(backups.nameOf(uuid) ?? "")) ||
-            steps.some(({ task }) => task?.source?.uuid === uuid),
-        );
-    const [directory, read] = [backups.directory(), new Set<string>()];
-    this.#isPruning = true;
+  async #prune(plan: BackupPlan): Promise<void> {
+    if (this.#isPruning) return;
+    const occasion = [plan.id, plan.keepDays, plan.keepMonths, Math.floor(Date.now() / pruningMs)].join();
+    if (occasion !== this.#pruningOccasion) for (const uuid of this.#folders.all.keys()) this.#unpruned.add(uuid);
+    [this.#isPruning, this.#pruningOccasion] = [true, occasion];
     try {
-      await this.#storeOwners(catalog);
-      // The folders that follow one which stays may be its bases.
-      for (const folder of expiredFolders(catalog, plan, Date.now()))
-        if (read.has(folder.uuid) || isInUse(folder.uuid) || !(await directory.remove(folder))) read.add(folder.uuid);
+      for (const uuid of this.#unpruned) {
+        if (plan !== this.#deps.backups.plan || !this.#hasLease()) break;
+        this.#unpruned.delete(uuid);
+        const catalog = await this.#deps.backups.catalog(uuid);
+        if (await prune(this.#deps, uuid, catalog, plan, this.#folders.dates)) await this.#folders.read(uuid);
+      }
     } catch (error) {
-      eventLog.write({
-        level: "warning",
-        code: "BACKUP",
-        text: `expired backups cannot be deleted: ${reasonOf(error)}`,
-      });
+      const text = `expired backups cannot be deleted: ${reasonOf(error)}`;
+      this.#deps.eventLog.write({ level: "warning", code: "BACKUP", text });
+      this.#unpruned.clear();
     }
     this.#isPruning = false;
-  }
-
-  /** A guest that has no record may get one with its next backup or start, or from a peer, and keeps its claim until then. */
-  async #storeOwners(catalog: Catalog): Promise<void> {
-    const { backups } = this.#deps;
-    const open = new Set(catalog.backups.flatMap(({ uuid, isOwnerInferred }) => (isOwnerInferred ? uuid : [])));
-    if (open.size === 0) return;
-    const promised = [...promisedGuests(this.#deps).values()].map((each) => ({
-      ...knownGuest(this.#deps, each),
-      each,
-    }));
-    const unrecorded = promised.filter(({ isRecorded }) => !isRecorded);
-    for (const [uuid, own] of Map.groupBy(catalog.backups, (backup) => backup.uuid)) {
-      const isAwaited = unrecorded.some(
-        (guest) => guest.uuid === uuid || own.some((at) => at.guest === guest.each.name),
-      );
-      if (open.has(uuid) && !isAwaited) await backups.directory().writeOwners(uuid, own);
-    }
   }
 
   #publish(report: Omit<Report<"backups">, "version">): void {
@@ -285,5 +256,10 @@ export class BackupScheduler implements Service {
   }
 }
 
-const isOfBackups = (kind: string) => ["back-up", "verify-backups", "restore"].includes(kind);
-const shortened = (text: string) => text.slice(0, 400);
+const isOfBackups = (kind: string) => ["back-up", "verify-backups", "delete-backups", "restore"].includes(kind);
+
+/** Returns the last moment at which the guest's backup was to begin. A changed time does not apply to the past. */
+function slotFor(promise: GuestPromise, { at, atSinceMs = 0 }: BackupPlan): number {
+  const slotMs = slotOf(lastSlotMs(at, Date.now()), periodOf(promise), Date.now());
+  return slotMs < atSinceMs ? 0 : slotMs;
+}

@@ -18,7 +18,8 @@ import type { FleetSetting } from "@berth/runtime/config/fleet-settings";
 import { BackupDirectory, type FolderProof } from "@berth/storage/backups";
 import type { Membership } from "../../core/host-context.ts";
 import type { CoverageItem } from "../../status/items/backup-items.ts";
-import { FetchedFirmware } from "./fetched-firmware.ts";
+import { FetchedFirmware, type StateSource } from "./fetched-firmware.ts";
+import { type FormerState, requireFormerState } from "./former-state.ts";
 import {
   type IdentityDependencies,
   knownGuest,
@@ -48,7 +49,7 @@ export interface OpenJob {
   readonly guests: readonly GuestId[];
   readonly origin: HostId;
   readonly hasBegun: boolean;
-  readonly steps: readonly { readonly task?: { readonly kind: string; readonly source?: BackupSource } | undefined }[];
+  readonly steps: readonly { readonly task?: { readonly kind: string; readonly source?: StateSource } | undefined }[];
 }
 
 /** An operator may take this long between a dry run and the command. */
@@ -74,6 +75,11 @@ export class BackupStore {
         if (job === undefined || !this.#guestHosts().includes(from))
           throw new AgentError("NOT_AUTHORISED", `${dependencies.home.self} knows no such restore`);
         return this.firmware.fetch(id, source).then(() => ({}));
+      },
+      formerState: (from, { uuid, job }) => {
+        // A witness gets no firmware state.
+        if (!this.#guestHosts().includes(from)) throw new AgentError("NOT_AUTHORISED", `${from} runs no guests`);
+        return requireFormerState(dependencies.home.stateDir, uuid, job);
       },
       tpmKey: (from, { id, ephemeral }) => ({ key: this.#tpmKey(from, id, ephemeral) }),
     });
@@ -163,9 +169,27 @@ export class BackupStore {
     return withDomainName(writeXml(kept), name);
   }
 
-  /** Reads a directory, and says whose each backup is. @param uuid limits the result to one UUID */
-  async catalog(directory = this.directory(), uuid?: string): Promise<Catalog> {
+  /** Reads the folder of one UUID, and says whose each backup is. */
+  async catalog(uuid: string, directory = this.directory()): Promise<Catalog> {
     return withOwners(await directory.catalog(uuid), (each) => possibleOwners(this.#deps, each));
+  }
+
+  /** Reads one folder at a time, because all of them may not fit into memory. */
+  async *catalogs(directory = this.directory()): AsyncGenerator<Catalog> {
+    for (const uuid of (await directory.stamps()).keys()) yield await this.catalog(uuid, directory);
+  }
+
+  /** Reads the folders of all guests that have or have had a name. */
+  async catalogOf(guest: GuestId, directory = this.directory()): Promise<Catalog> {
+    const known = [this.guest(guest)?.identity, ...this.#deps.startCheck.guestsNamed(guest)];
+    const uuids = new Set([...known.flatMap((each) => each?.uuid ?? []), ...(await directory.uuidsMentioning(guest))]);
+    const all: Catalog[] = [];
+    for (const uuid of uuids) all.push(await this.catalog(uuid, directory));
+    return {
+      backups: all.flatMap(({ backups }) => backups),
+      unreadable: all.flatMap(({ unreadable }) => unreadable),
+      unfinished: all.flatMap(({ unfinished }) => unfinished),
+    };
   }
 
   /** Says what is known of a name when its backups are chosen. */
@@ -222,13 +246,17 @@ export class BackupStore {
     return (await this.#deps.rpc.call(origin, "tpmKey", { id: jobId, ephemeral })).key;
   }
 
+  formerState(source: Exclude<StateSource, BackupSource>): Promise<FormerState> {
+    return this.#deps.rpc.call(source.host, "formerState", source);
+  }
+
   /** @throws AgentError REFUSED unless the hosts could make the backups that the setting plans */
   check(setting: FleetSetting, anyway: boolean): Promise<readonly string[]> {
     return checkSetUp(this.#deps, this, { setting, anyway, hosts: this.#guestHosts() });
   }
 
   /** Lets the other hosts finish a restore by themselves. One that cannot fetch the state now does so when it needs it. */
-  async spreadFirmware(id: string, source: BackupSource, hosts: readonly HostId[]): Promise<void> {
+  async spreadFirmware(id: string, source: StateSource, hosts: readonly HostId[]): Promise<void> {
     await Promise.allSettled(hosts.map((host) => this.#deps.rpc.call(host, "fetchFirmware", { id, source })));
   }
 
@@ -239,7 +267,7 @@ export class BackupStore {
     const source = loan?.source ?? job?.steps.find(({ task }) => task?.source)?.task?.source;
     const key = source && (loan?.key ?? storedRecoveryKey(home.stateDir));
     // A witness gets no firmware state.
-    if (source === undefined || key === undefined || !this.#guestHosts().includes(from))
+    if (source === undefined || "job" in source || key === undefined || !this.#guestHosts().includes(from))
       throw new AgentError("NOT_AUTHORISED", `${home.self} no longer has the recovery key for this restore`);
     return messageKey(key, ephemeral, tpmContext(source));
   }

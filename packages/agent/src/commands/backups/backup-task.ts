@@ -24,21 +24,23 @@ import {
   writtenShares,
   type XmlElement,
 } from "@berth/domain-xml";
-import { formatBytes, type GuestPromise, guestWord } from "@berth/model";
+import { agentChannel } from "@berth/drivers/libvirt/guest-agent";
+import { formatBytes, formatCount, type GuestPromise, guestWord } from "@berth/model";
 import { statedText } from "@berth/planner";
-import { type Backup, type Folder, GuestBackups, type Manifest } from "@berth/records/backups/catalog";
+import { lineageOf, suspectBackups } from "@berth/records/backups/backup-method";
+import { GuestBackups, type Manifest } from "@berth/records/backups/catalog";
+import { dayMs } from "@berth/records/backups/schedule";
 import { fingerprintOf } from "@berth/records/disks";
 import { StepDelayed } from "@berth/records/jobs/job-turn";
 import { isSameValue } from "@berth/records/same-value";
 import { uuidIn } from "@berth/records/written-disks";
-import { type imageFiles, ToolError, withToolSupervisor } from "@berth/storage";
+import { withToolSupervisor } from "@berth/storage";
 import { BackupImages } from "@berth/storage/backups";
 import { promiseOf } from "../../core/tasks.ts";
+import { periodOf } from "../../guests/backup-period.ts";
 import { nextDefinition } from "../../guests/definitions/next-definition.ts";
 import { lastEpoch } from "../delete/delete-disks.ts";
-import { withExport, withStoppedDisk } from "../shared/disk-export.ts";
 import { requireId } from "../shared/first-record.ts";
-import { withinReserve } from "../shared/free-space.ts";
 import {
   type DiskGuest,
   inspect,
@@ -53,19 +55,21 @@ import {
   type TaskControl,
   type TaskDependencies,
   type TaskDisk,
+  type TaskOf,
 } from "../shared/task-context.ts";
 import { volumeOf } from "../volumes/volume-guest.ts";
+import { lastSlotMs } from "./daily-slot.ts";
+import { type CopyJob, copyRunning, copyStopped } from "./disk-copies.ts";
 import { readFirmwareFiles } from "./firmware-files.ts";
-import { type KnownGuest, whyNotInPlain, whyUnsupported } from "./guest-identity.ts";
+import { hasBackupTag, type KnownGuest, whyNotInPlain, whyUnsupported } from "./guest-identity.ts";
 import { seal, tpmContext } from "./recovery-key.ts";
 import { digestOf, type SavedGuest, savedFiles, savedPromiseSchema } from "./saved-guest.ts";
-import { checkBackup } from "./verify-backups.ts";
 
 type Subject = Pick<DiskGuest, "deps" | "guest" | "jobId">;
 
 const watchMs = 100;
 
-export async function backUp(subject: Subject): Promise<PlannedTask> {
+export async function backUp(subject: Subject, task: TaskOf<"back-up">): Promise<PlannedTask> {
   const { deps, guest } = subject;
   requireSupported(deps, guest);
   await deps.backups.directory().requireUsable();
@@ -75,7 +79,7 @@ export async function backUp(subject: Subject): Promise<PlannedTask> {
     sentences: [`${guest} is backed up to ${deps.backups.directory().path}.`],
     isHarmless: true,
     delay: whyYield(deps, guest) ?? (foreign?.name && `${foreign.name} of ${guest} is running`),
-    run: async (control) => void sentences.push(...(await run(subject, control))),
+    run: async (control) => void sentences.push(...(await run(subject, task, control))),
     results: () => sentences,
   };
 }
@@ -111,57 +115,83 @@ async function watch({ deps, guest }: Subject, promise: GuestPromise, ended: Abo
   }
 }
 
-async function run(subject: Subject, control: TaskControl): Promise<readonly string[]> {
+async function run(subject: Subject, task: TaskOf<"back-up">, control: TaskControl): Promise<readonly string[]> {
   const { deps, guest, jobId } = subject;
   if (!deps.ownership.owns(guest)) await requireId(deps, guest, control.signal);
   const { promise, identity } = requireSupported(deps, guest);
   if (!identity.isRecorded) throw new StepDelayed(`${guest} is not recorded yet`);
   const [directory, createdMs] = [deps.backups.directory(), Date.now()];
   const folder = { uuid: identity.uuid, name: `${timeName(createdMs)}-${jobId.slice(0, 8)}` };
-  const backups = new GuestBackups((await deps.backups.catalog(directory, identity.uuid)).backups);
+  const backups = new GuestBackups((await deps.backups.catalog(identity.uuid, directory)).backups);
   const record = deps.startCheck.recordOf(guest);
+  const own = backups.of(identity);
+  const plan = deps.backups.requirePlan();
+  const lineageFor: CopyJob["lineageFor"] = (disks) =>
+    lineageOf(backups, own[0], {
+      name: folder.name,
+      nowMs: createdMs,
+      dailySlotMs: lastSlotMs(plan.at, createdMs),
+      isFull: task.isFull === true,
+      isFrequent: periodOf(promise) < dayMs,
+      chainDays: plan.endsChains ? plan.keepDays : undefined,
+      disks,
+    });
   await directory.create(folder, control.signal);
   try {
+    // The last backup keeps its bases from being deleted. If it is gone already, the copy notices.
+    await using _kept = own[0] && (await directory.keepWhileReading([own[0]], jobId).catch(() => undefined));
     const watching = new AbortController();
-    const { texts, ...copied } = await deps.exports
+    const copying = { folder, nowMs: createdMs, last: own[0], alwaysScans: hasBackupTag(promise, "scan"), lineageFor };
+    const { texts, lineage, disks, leftOut, hadGuestAgent } = await deps.exports
       .yielding(guest, (yielded) => {
         queueMicrotask(() => void watch(subject, promise, watching.signal));
         const signal = AbortSignal.any([control.signal, yielded]);
-        return capture({ ...control, ...subject, signal, promise, identity, folder, backups });
+        return capture({ ...control, ...subject, ...copying, signal, promise });
       })
       .finally(() => watching.abort());
+    const written: Manifest["files"] = Object.assign({}, ...disks.map(({ files }) => files));
     const images = new BackupImages(directory, folder);
-    const files: Record<string, Manifest["files"][string]> = {};
-    for (const file of copied.files) files[file] = await images.digest(file, control.signal);
+    const files = { ...(task.version === 2 ? written : await images.withWholeDigests(written, control)) };
     for (const [file, text] of Object.entries(texts)) {
       await directory.write(`${folder.uuid}/${folder.name}/${file}`, text, control.signal);
       files[file] = digestOf(text);
     }
-    const disks = [];
-    for (const disk of copied.disks) {
-      const [{ target }, place] = [disk, readDisk(disk.element)?.place ?? ""];
-      disks.push({ ...fingerprintOf(disk), target, place, bytes: await images.sizeOf(target, control.signal) });
+    const wrong = disks.filter(({ missed }) => missed > 0);
+    for (const { target, missed } of wrong) {
+      const suspects = suspectBackups(own, target);
+      for (const suspect of suspects) await directory.markSuspect(suspect);
+      const text = `QEMU has not recorded ${formatCount(missed, "changed block")} of the disk ${target} of ${guest}, so ${formatCount(suspects.length, "backup")} since its last scan may lack them; from now on, each backup reads all of its data`;
+      deps.eventLog.write({ level: "alarm", code: "BACKUP", guest, text });
+      control.warn(text);
     }
     const manifest: Manifest = {
-      version: 1,
+      version: task.version ?? 1,
       guest,
       uuid: folder.uuid,
       guestId: identity.id,
-      series: backups.of(identity)[0]?.series ?? folder.name,
+      series: own[0]?.series ?? folder.name,
       serial: backups.nextSerial,
       createdMs,
       host: deps.home.self,
-      parent: copied.parent?.name,
+      parent: lineage.base[0]?.name,
+      level: lineage.level,
+      isScheduled: task.isScheduled,
+      distrustsBitmaps: wrong.length > 0 || own[0]?.distrustsBitmaps,
       record: record && { epoch: record.epoch, serial: record.serial },
-      disks,
+      disks: disks.map(({ files: _files, readBytes: _read, missed: _missed, ...disk }) => disk),
       files,
-      leftOut: copied.leftOut,
+      hadGuestAgent,
+      leftOut,
     };
     control.check();
     await directory.write(`${folder.uuid}/${folder.name}/manifest.json`, `${JSON.stringify(manifest, null, 2)}\n`);
     const stored = formatBytes(Object.values(files).reduce((sum, { bytes }) => sum + bytes, 0));
-    const kind = copied.parent === undefined ? "full" : "incremental";
-    return [...copied.leftOut, `The ${kind} backup ${folder.name} of ${guest} is complete, and takes ${stored}.`];
+    const read = formatBytes(disks.reduce((sum, { readBytes }) => sum + readBytes, 0));
+    const kind = lineage.base.length === 0 ? "full" : "incremental";
+    return [
+      ...leftOut,
+      `The ${kind} backup ${folder.name} of ${guest} is complete, and takes ${stored}. It has read ${read}.`,
+    ];
   } catch (error) {
     // The directory may hang. What stays there has no manifest, and is deleted later.
     withToolSupervisor(undefined, () => directory.remove(folder)).catch(() => {});
@@ -169,11 +199,8 @@ async function run(subject: Subject, control: TaskControl): Promise<readonly str
   }
 }
 
-interface Capture extends Subject, TaskControl {
+interface Capture extends CopyJob {
   readonly promise: GuestPromise;
-  readonly folder: Folder;
-  readonly identity: KnownGuest;
-  readonly backups: GuestBackups;
 }
 
 async function capture(job: Capture) {
@@ -194,20 +221,9 @@ async function capture(job: Capture) {
     firmware = await Promise.all(firmwareLocations(present).map((location) => savedFirmware(job, location)));
   };
   const targets = disks.map(({ target }) => target);
-  const copy = (read: DiskReader, signal: AbortSignal) => copyDisks({ ...job, signal }, disks, read);
   const copied = running
-    ? await withExport(
-        job,
-        running,
-        targets,
-        (exported, signal) =>
-          copy(({ target }, inner, use) => use(exported.get(target) as imageFiles.ImageFile, inner), signal),
-        readState,
-      )
-    : await whileOff(job, disks, async () => {
-        await readState();
-        return copy((disk, signal, use) => withStoppedDisk(deps, disk, signal, use), job.signal);
-      });
+    ? await copyRunning(job, running, disks, readState)
+    : await whileOff(job, disks, () => readState().then(() => copyStopped(job, disks)));
   const saved: SavedGuest = {
     version: 1,
     promise: savedPromiseSchema.parse(promise),
@@ -219,7 +235,12 @@ async function capture(job: Capture) {
     [savedFiles.definition]: writeXml(withDisks(next, disks)),
     [savedFiles.guest]: `${JSON.stringify(saved, null, 2)}\n`,
   };
-  return { ...copied, disks, texts, leftOut: leftOutOf(job, next, targets) };
+  const described = copied.disks.map((copy, index) => {
+    const disk = disks[index] as TaskDisk;
+    return { ...fingerprintOf(disk), place: readDisk(disk.element)?.place ?? "", ...copy };
+  });
+  const hadGuestAgent = agentChannel(present) === "connected" || undefined;
+  return { lineage: copied.lineage, disks: described, texts, hadGuestAgent, leftOut: leftOutOf(job, next, targets) };
 }
 
 function whyNotSaved(promise: GuestPromise, disks: readonly TaskDisk[], isRunning: boolean): string | undefined {
@@ -227,45 +248,6 @@ function whyNotSaved(promise: GuestPromise, disks: readonly TaskDisk[], isRunnin
   if (disks.length === 0) return "it has no disk of its own";
   if (isEncrypted && !isRunning) return "its encrypted disks can be read only while it runs";
   return whyNotInPlain(promise, isEncrypted);
-}
-
-type DiskReader = (
-  disk: TaskDisk,
-  signal: AbortSignal,
-  use: (image: imageFiles.ImageFile, signal: AbortSignal) => Promise<string>,
-) => Promise<string>;
-
-/** An increment reads the last backup, so damage there fails it. A new chain then begins. */
-async function copyDisks(job: Capture, disks: readonly TaskDisk[], read: DiskReader) {
-  const directory = job.deps.backups.directory();
-  const images = new BackupImages(directory, job.folder);
-  const copyAll = async (parent: Backup | undefined) => {
-    const files: string[] = [];
-    // The directory may share its file system with guests, which pause when that is full.
-    await withinReserve(new Set([directory.path]), job.signal, async (outer) => {
-      for (const [index, disk] of disks.entries()) {
-        const onProgress = (fraction: number) => job.onProgress((index + fraction) / disks.length, "copying");
-        files.push(
-          await read(disk, outer, (image, signal) =>
-            images.write(disk.target, image, parent?.name, { signal, onProgress }),
-          ),
-        );
-      }
-    });
-    return { files, parent };
-  };
-  const targets = disks.map(({ target }) => target);
-  const parent = job.backups.parentFor(job.identity, targets, job.folder);
-  return copyAll(parent).catch(async (error: unknown) => {
-    if (parent === undefined || job.signal.aborted || !(error instanceof ToolError)) throw error;
-    for (const base of job.backups.chainOf(parent)) {
-      const damage = await checkBackup(directory, base, { signal: job.signal, onProgress: () => {} }, true);
-      if (damage === undefined) continue;
-      job.warn(`a new chain begins, because the backup ${base.name} is damaged: ${damage}`);
-      return copyAll(undefined);
-    }
-    throw error;
-  });
 }
 
 /** Discards the copy of a guest that may have run meanwhile. No lock keeps it off, so a majority is asked. */

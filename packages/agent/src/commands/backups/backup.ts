@@ -1,6 +1,7 @@
 import { backupJobName } from "@berth/records/jobs/job";
 import * as z from "zod";
 import { refusal } from "../../operations/host-checks.ts";
+import { hasLevel } from "../../operations/member-checks.ts";
 import { name } from "../../operations/operation.ts";
 import type { BackupAccess, FleetAccess } from "../fleet-access.ts";
 import { commandRow, onGuest, pathField, planTask } from "../guest-command.ts";
@@ -22,33 +23,43 @@ export const sourceFields = {
 };
 
 export const backUp = commandRow({
-  ...onGuest("back-up", {}),
+  ...onGuest("back-up", {
+    full: z.boolean().optional().describe("Begins a new chain."),
+    scheduled: z.boolean().optional().describe("Retention may thin the backup, as it does those of the schedule."),
+  }),
   summary: "Backs a guest up now. It yields to the guest's other jobs, starts and moves, and then begins again.",
   right: "root",
   text: ({ guest }) => `backup create ${guest}`,
   guests: ({ guest }) => [backupJobName(guest)],
   steps: () => ["back-up"],
-  async plan({ guest: of }, { fleet }) {
+  async plan({ guest: of, full: isFull, scheduled: isScheduled }, { fleet }) {
     (await requireBackups(fleet)).directory();
+    const version = hasLevel(6, await fleet.rollout()) ? 2 : undefined;
     const guest = await RemoteGuest.find(of, fleet);
-    const { plan, step } = await planTask(guest, { kind: "back-up", of });
+    const { plan, step } = await planTask(guest, { kind: "back-up", of, isFull, isScheduled, version });
     return { host: guest.host, sentences: plan.sentences, steps: [step] };
   },
 });
 
 export const verifyBackups = commandRow({
-  request: z.strictObject({ kind: z.literal("verify-backups"), guest: name.optional(), ...sourceFields }),
+  request: z.strictObject({
+    kind: z.literal("verify-backups"),
+    guest: name.optional(),
+    due: z.boolean().optional().describe("Only the backups that are new, or were last verified a week ago."),
+    ...sourceFields,
+  }),
   summary: "Compares the backups of a guest, or of all, with their digests. It fails if any is damaged.",
   right: "root",
   text: ({ guest }) => `backup verify${guest === undefined ? "" : ` ${guest}`}`,
   guests: ({ guest = "" }) => [`verification/${guest}`],
   steps: () => ["verify-backups"],
-  async plan({ guest: of, from, key }, { fleet }) {
+  async plan({ guest: of, due: isDue, from, key }, { fleet }) {
     const { path } = (await requireBackups(fleet)).directory(from, key);
     const { self } = await fleet.snapshot();
     const { plan, step } = await planTask(new RemoteGuest(of ?? "backups", self, fleet), {
       kind: "verify-backups",
       of,
+      isDue,
       ...((from ?? key) !== undefined && { root: path }),
     });
     return { host: self, sentences: plan.sentences, steps: [step] };

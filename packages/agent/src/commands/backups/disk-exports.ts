@@ -96,7 +96,7 @@ export class DiskExports implements Service {
   /** @param use must end promptly when its signal aborts, even if its storage hangs */
   async during<Result>(
     { guest, images, targets, signal, around }: ExportRequest,
-    use: (disks: ExportedDisks, signal: AbortSignal) => Promise<Result>,
+    use: (disks: ExportedDisks, signal: AbortSignal, scratchFiles: ReadonlyMap<string, string>) => Promise<Result>,
   ): Promise<Result> {
     if (this.#open.has(guest)) throw new StepDelayed(`an earlier copy of ${guest} is still ending`);
     const scratch = this.#scratchFiles(guest, images, targets);
@@ -123,7 +123,7 @@ export class DiskExports implements Service {
         });
       });
       const watched = AbortSignal.any([signal, watch.signal]);
-      const result = await use(exported, watched).finally(() => watched.throwIfAborted());
+      const result = await use(exported, watched, scratch).finally(() => watched.throwIfAborted());
       // A copy that was still reading when the export ended may mix old and new blocks, even if it reports success.
       if (!(await images.exports.isOpen())) throw new AgentError("OPERATION_FAILED", "the export has ended early");
       return result;

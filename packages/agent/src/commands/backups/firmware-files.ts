@@ -35,6 +35,7 @@ export async function replaceFirmwareFiles(
   location: FirmwareLocation,
   { shared, status }: FoundDisk,
   files: Files | undefined,
+  jobId: string,
 ): Promise<string | undefined> {
   const { path, isDirectory } = location;
   if (!shared) {
@@ -42,12 +43,16 @@ export async function replaceFirmwareFiles(
     if (files !== undefined) await installFirmware({ ...location, shared, ids: [], files });
     return kept;
   }
-  const kept = status.is === "missing" ? undefined : `${path}.former-${new Date().toISOString().replaceAll(":", "")}`;
-  if (kept !== undefined) await runTool(["mv", "-T", path, kept], { timeoutMs });
+  const kept = keptSharedPath(path, jobId);
+  // Another host may have begun this step, and what it has installed must not replace the former state.
+  const setAside = 'if [ -e "$2" ]; then rm -rf "$1"; echo kept; elif [ -e "$1" ]; then mv -T "$1" "$2"; echo kept; fi';
+  const isKept = (await runTool(["sh", "-ec", setAside, "sh", path, kept], { timeoutMs })) !== "";
   for (const [name, input] of Object.entries(files ?? {})) {
     const file = isDirectory ? `${path}/${name}` : path;
     const script = 'umask 066; mkdir -p "$2"; base64 -d | gunzip >"$1"; sync "$1" "$2"';
     await runTool(["sh", "-ec", script, "sh", file, dirname(file)], { input, timeoutMs });
   }
-  return kept;
+  return isKept ? kept : undefined;
 }
+
+export const keptSharedPath = (path: string, jobId: string) => `${path}.former-${jobId.slice(0, 8)}`;

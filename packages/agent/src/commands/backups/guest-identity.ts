@@ -3,8 +3,8 @@
 import type { GuestId } from "@berth/claims";
 import { disksByTarget, hasEncryptedImage, leftDisks, parseXml, withGuestIdentity, writeXml } from "@berth/domain-xml";
 import { promisedDefinition } from "@berth/host-policy/promised-definition";
-import type { GuestPromise } from "@berth/model";
-import { parseMetaTag } from "@berth/policy";
+import { type GuestPromise, guestWord } from "@berth/model";
+import { tagValues } from "@berth/policy";
 import type { PossibleOwner } from "@berth/records/backups/backup-owners";
 import type { GuestIdentity } from "@berth/records/backups/catalog";
 import type { RecordStore } from "@berth/records/record-store";
@@ -62,8 +62,8 @@ export function possibleOwners(deps: IdentityDependencies, uuid: string): readon
   ];
 }
 
-function backupTag({ meta }: GuestPromise): string | undefined {
-  return meta.map(parseMetaTag).findLast(({ tag }) => tag === "berth_backup")?.value;
+export function hasBackupTag({ meta }: GuestPromise, value: "off" | "plain" | "scan"): boolean {
+  return tagValues(meta, "berth_backup").includes(value);
 }
 
 /** Says why the guest cannot be backed up at all. */
@@ -74,11 +74,13 @@ export function whyUnsupported(promise: GuestPromise, guest: KnownGuest | undefi
 }
 
 export function whyExcluded(promise: GuestPromise, guest: KnownGuest | undefined): string | undefined {
-  return backupTag(promise) === "off" ? "it has the tag berth_backup=off" : whyUnsupported(promise, guest);
+  return hasBackupTag(promise, "off")
+    ? `it has the tag berth_backup=off, which \`berth set ${guestWord(promise.name)} --backup-every 24h\` removes`
+    : whyUnsupported(promise, guest);
 }
 
 export function whyNotInPlain(promise: GuestPromise, isEncrypted: boolean): string | undefined {
-  return isEncrypted && backupTag(promise) !== "plain"
+  return isEncrypted && !hasBackupTag(promise, "plain")
     ? "it has an encrypted disk, whose backup would not be encrypted; give it the tag berth_backup=plain or berth_backup=off"
     : undefined;
 }

@@ -21,9 +21,10 @@ import type { BackedUpDisk } from "@berth/records/backups/catalog";
 import { hasNewerFirmware, presentTargets } from "@berth/records/backups/restore-rules";
 import { idOf } from "@berth/records/state-record";
 import { uuidIn } from "@berth/records/written-disks";
+import { reasonOf } from "@berth/runtime/agent-error";
 import type { Pool } from "@berth/runtime/config/pool";
 import { imageFiles } from "@berth/storage";
-import { BackupImages, serveImage } from "@berth/storage/backups";
+import { BackupImages, readImageAsAnyUser } from "@berth/storage/backups";
 import { requireSpace, withinReserve } from "../shared/free-space.ts";
 import { planCreation } from "../shared/job-files.ts";
 import { requireSafeShutdown } from "../shared/shutdown-check.ts";
@@ -49,7 +50,8 @@ import { findLoss, lostUnsavedDisks } from "./disk-survival.ts";
 import { restoredDefinition } from "./restored-definition.ts";
 import { firmwareUsers, requireFittingFirmware, requireNoOriginal, requireOwnFirmware } from "./restored-firmware.ts";
 import { openBackup, type SavedGuest } from "./saved-guest.ts";
-import { checkBackup } from "./verify-backups.ts";
+import { requireUntouchedCopy } from "./spare-copy.ts";
+import { verifyChain } from "./verify-backups.ts";
 
 type Subject = Pick<DiskGuest, "deps" | "guest" | "jobId">;
 type OpenBackup = ReturnType<typeof withPresentTargets>;
@@ -64,7 +66,7 @@ interface Destination extends BackedUpDisk {
 
 export async function restore(subject: Subject, task: TaskOf<"restore">): Promise<PlannedTask> {
   const { deps, guest } = subject;
-  const { mode, id, ifLost = false } = task;
+  const { mode, id, ifLost = false, isRefresh = false } = task;
   const record = mode === "replace" ? deps.startCheck.recordOf(guest) : undefined;
   const parse = parseXml(record?.xml ?? "");
   const present = parse.ok ? parse.root : undefined;
@@ -75,12 +77,14 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
     if ("waitsFor" in loss) throw refusal(`${guest} is not restored, because ${loss.waitsFor}`);
     return loss.restores;
   };
+  if (isRefresh) await requireUntouchedCopy(subject, backup);
   const restores = ifLost ? await lossNow() : "everything";
   const keepsFirmware = ifLost && hasNewerFirmware(record, backup);
   const destinations = restores === "everything" ? await destinationsOf(subject, task, opened, present) : [];
   // The copy takes long. These checks end it, because a recovery counts a step as done once its disks are complete.
   const checkAgain = async (): Promise<void> => {
     if (mode === "replace") await requireSafeShutdown(deps, guest, definition);
+    if (isRefresh) await requireUntouchedCopy(subject, backup);
     if (ifLost && (await lossNow(created)) !== "everything")
       throw refusal(`the disks of ${guest} have reappeared, so they stay`);
   };
@@ -91,6 +95,7 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
   const { definition, left, sentences } = restoredDefinition({
     lost,
     taken,
+    isRefresh,
     guest,
     mode,
     id,
@@ -105,7 +110,7 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
     if (mode === "foreign") await requireNoOriginal(subject, definition);
     if (present !== undefined && !keepsFirmware) await requireFittingFirmware(guest, saved, present);
   }
-  const oldDisks = ifLost || present === undefined ? [] : await describeOldDisks(subject, present, images);
+  const oldDisks = ifLost || isRefresh || present === undefined ? [] : await describeOldDisks(subject, present, images);
   const created = [...(creation.paths ?? []), ...(creation.places ?? [])];
   const isEncrypted = destinations.some(({ element }) => element !== undefined && hasEncryptedImage(element));
   return {
@@ -114,6 +119,7 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
       ...creation.sentences,
       ...sentences,
       ...oldDisks,
+      ...(oldDisks.length > 0 ? await describeSnapshots(subject) : []),
       ...(isEncrypted ? ["warning: The restored disks are not encrypted."] : []),
       ...(restores === "everything" ? backup.leftOut : [`The disks of ${guest} have survived, and stay as they are.`]),
       ...(keepsFirmware && saved.firmware.length > 0 ? [`${guest} keeps its recorded firmware state.`] : []),
@@ -131,8 +137,13 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
       if (restores !== "everything") throw refusal(`the disks of ${guest} have reappeared, so nothing was done`);
       if (!keepsFirmware) await deps.backups.firmware.fetch(subject.jobId, task.source);
       await using _kept = await opened.directory.keepWhileReading(opened.chain, subject.jobId);
-      await verifyChain(opened, control);
-      await creation.run(control);
+      await verifyChain(opened, control, true);
+      await creation.run(control).catch(async (error: unknown) => {
+        // A failed checksum is only a read error to qemu-img.
+        if (!control.signal.aborted && reasonOf(error).includes("while reading"))
+          await verifyChain(opened, control, false);
+        throw error;
+      });
       if (!keepsFirmware) await deps.backups.spreadFirmware(subject.jobId, task.source, reachableHosts(deps));
     },
   };
@@ -142,6 +153,13 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
 function guestIdOf({ deps, guest }: Subject, { mode, guestId }: TaskOf<"restore">): string | undefined {
   const record = mode === "replace" ? deps.startCheck.recordOf(guest) : undefined;
   return record ? idOf(record) : guestId;
+}
+
+async function describeSnapshots({ deps, guest }: Subject): Promise<readonly string[]> {
+  const { packed = "" } = deps.startCheck.recordOf(guest)?.extension?.history ?? {};
+  const documents = (await deps.hypervisors.of(guest)).histories?.documents(packed).keys() ?? [];
+  const names = [...documents].flatMap((name) => /^snapshot (.*)/.exec(name)?.[1] ?? []);
+  return names.length === 0 ? [] : [`warning: These snapshots stay with the old disks: ${names.join(", ")}.`];
 }
 
 async function describeOldDisks({ deps }: Subject, present: XmlElement, replaced: ReadonlyMap<string, unknown>) {
@@ -174,28 +192,23 @@ function withPresentTargets(opened: Awaited<ReturnType<typeof openBackup>>, pres
   };
 }
 
-async function verifyChain({ directory, chain }: OpenBackup, control: TaskControl): Promise<void> {
-  for (const [index, backup] of chain.entries()) {
-    const onProgress = (fraction: number) => control.onProgress((index + fraction) / chain.length, "verifying");
-    const problem = await checkBackup(directory, backup, { ...control, onProgress }, true);
-    if (problem !== undefined)
-      throw refusal(`the backup ${backup.name} is damaged: ${problem}; choose another one with --at`);
-  }
-}
-
 async function destinationsOf(
   { guest }: Subject,
-  { id, mode }: TaskOf<"restore">,
+  { id, mode, isRefresh }: TaskOf<"restore">,
   { backup, saved, imageOf }: OpenBackup,
   present: XmlElement | undefined,
 ): Promise<readonly Destination[]> {
-  const elements = new Map([...disksByTarget(saved.definition), ...disksByTarget(present ?? saved.definition)]);
+  const own = disksByTarget(present ?? saved.definition);
+  // Another fleet's storage is not this one's, so a disk that is new there goes beside the copy's first disk.
+  const elementOf = (target: string) =>
+    own.get(target) ??
+    (isRefresh ? [...own.values()].find(isWritableDisk) : disksByTarget(saved.definition).get(target));
   return Promise.all(
     backup.disks.map(async (disk) => ({
       ...disk,
       // An earlier policy names the disk that this one replaces, as after a move to a pool.
       name: volumeName(guest, disk.target, id, mode !== "copy"),
-      element: elements.get(disk.target),
+      element: elementOf(disk.target),
       // The verification reports an image that cannot be read.
       usedBytes: await imageFiles.copyBytes(imageOf(disk.target)).catch(() => 0),
     })),
@@ -215,7 +228,7 @@ async function planDisks(
   const fillEach = async (control: TaskControl, fillOf: (index: number) => Fill) => {
     for (const [index, { target }] of disks.entries()) {
       const onProgress = (fraction: number) => control.onProgress((index + fraction) / disks.length, "copying");
-      await serveImage(opened.imageOf(target), control.signal, (image, signal) =>
+      await readImageAsAnyUser(opened.imageOf(target), control.signal, (image, signal) =>
         fillOf(index)(image, { ...control, signal, onProgress }),
       );
     }
@@ -257,7 +270,7 @@ type PlannedDisks = PlannedTask & { readonly images: ReadonlyMap<string, XmlElem
 
 async function planFiles(
   subject: Subject,
-  { mode }: TaskOf<"restore">,
+  { mode, isRefresh }: TaskOf<"restore">,
   disks: readonly Destination[],
   fillEach: (control: TaskControl, fillOf: (index: number) => Fill) => Promise<void>,
 ): Promise<PlannedDisks> {
@@ -267,7 +280,7 @@ async function planFiles(
     return { ...disk, path: `${type === "file" ? dirname(place) : deps.config.volumeDir}/${disk.name}.qcow2` };
   });
   const local = files.find(({ shared, path }) => shared && !isSharedPath(path));
-  if (local !== undefined && mode !== "foreign")
+  if (local !== undefined && mode !== "foreign" && !isRefresh)
     throw refusal(
       `no shared storage is mounted at ${dirname(local.path)}, where ${local.target} was; mount it, or use --pool`,
     );

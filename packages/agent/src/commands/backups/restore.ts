@@ -4,33 +4,32 @@ import { disksByTarget, parseXml, readDisk, uuidOfId, writeInline } from "@berth
 import { stoppedOf } from "@berth/fleet/membership/stops";
 import { guestWord } from "@berth/model";
 import type { Backup } from "@berth/records/backups/catalog";
-import { chooseBackup } from "@berth/records/backups/restore-rules";
 import { newId } from "@berth/records/identity/guest-id";
-import { Refusal } from "@berth/records/refusal";
+import type { StateRecord } from "@berth/records/state-record";
 import * as z from "zod";
 import { newGuestFields } from "../../converge/new-guest-schema.ts";
 import type { JobStep } from "../../jobs/engine/job-schema.ts";
 import { refusal } from "../../operations/host-checks.ts";
 import { requireLevel, writesIds } from "../../operations/member-checks.ts";
 import type { BackupAccess, FleetAccess } from "../fleet-access.ts";
-import { commandRow, idField, onGuest, type PlanContext, type PlannedCommand, planTask } from "../guest-command.ts";
+import { commandRow, onGuest, type PlanContext, type PlannedCommand, planTask } from "../guest-command.ts";
 import { withDiskCaches } from "../shared/disk-cache.ts";
 import { findKeptDisks, guestHosts, keptDisksOf, RemoteGuest, refuseExisting } from "../shared/remote-guest.ts";
 import type { TaskOf } from "../shared/task-context.ts";
 import { poolHost } from "../volumes/pools.ts";
 import { requireBackups, sourceFields } from "./backup.ts";
+import { type ChosenBackup, choiceSchema, chosenBackup } from "./chosen-backup.ts";
 import { planReturn } from "./kept-guest.ts";
+import { switchSteps } from "./restore-steps.ts";
 import { promiseDetailsSchema, readSavedGuest, type SavedGuest } from "./saved-guest.ts";
+import { whyNoRefresh } from "./spare-copy.ts";
+import { planUndo } from "./undo-restore.ts";
 
 const { name, hostClass, pool } = newGuestFields.shape;
 
 const command = onGuest("restore", {
-  at: z.iso
-    .datetime({ offset: true })
-    .optional()
-    .describe("The last backup up to the end of this minute, second or fraction is used."),
-  backup: z.string().max(64).optional().describe("The name of one backup."),
-  id: idField,
+  ...choiceSchema.shape,
+  undo: z.boolean().optional().describe("Returns the guest to the state that its last restore has taken from it."),
   kept_disks: z
     .boolean()
     .optional()
@@ -43,6 +42,7 @@ const command = onGuest("restore", {
 });
 
 type Request = z.infer<typeof command.request>;
+type Use = TaskOf<"use-restored">;
 type Mode = TaskOf<"restore">["mode"];
 
 export const restore = commandRow({
@@ -51,38 +51,52 @@ export const restore = commandRow({
   right: "policy",
   text: ({ guest, as }) => `restore ${guest}${as === undefined ? "" : ` --as ${as}`}`,
   guests: ({ guest, as }) => [as ?? guest],
-  steps: () => ["restore", "stop", "use-restored", "start", "policy"],
-  plan: (request, context) => (request.kept_disks ? planReturn : plan)(request, context),
+  steps: () => ["restore", "check-former", "stop", "use-restored", "start", "policy", "delete-copy"],
+  async plan(request, context) {
+    const { kind: _, guest: __, undo, ...others } = request;
+    if (undo && Object.values(others).some((value) => value !== undefined))
+      throw refusal("--undo cannot be combined with other options");
+    return (undo ? planUndo : request.kept_disks ? planReturn : plan)(request, context);
+  },
 });
 
 async function plan(request: Request, { fleet, id }: PlanContext): Promise<PlannedCommand> {
-  const { pool, if_lost: ifLost, as: guest = request.guest } = request;
+  const { pool, as: guest = request.guest } = request;
   // @until 0.7.0: a host of release 0.5.0 drops `onlyIfOff` from its copy of the job, and would stop a running guest.
-  if (ifLost) requireLevel(6, "a restore that names no guest", await fleet.rollout());
+  if (request.if_lost) requireLevel(6, "a restore that names no guest", await fleet.rollout());
   const backups = await requireBackups(fleet);
-  const directory = backups.directory(request.from, request.key);
-  const chosen = await choose(request, backups, fleet);
-  if (chosen === undefined) return { sentences: [`warning: ${guest} has no backup of its own.`], steps: [] };
-  const { backup, mode, earlierDamage } = chosen;
-  const source = { root: directory.path, uuid: backup.uuid, name: backup.name };
+  const chosen = await chosenBackup(backups, request);
+  const { backup, earlierDamage, directory, source, isForeign } = chosen;
+  const mode = await modeOf(request, chosen, backups, fleet);
+  if (mode === undefined) return { sentences: [`warning: ${guest} has no backup of its own.`], steps: [] };
+  const isRefresh = isForeign && mode === "replace";
+  const ifLost = isRefresh ? undefined : request.if_lost;
+  const record = backups.recordOf(guest);
+  if (isRefresh && record?.extension?.lastRestore?.spare?.backup === backup.name)
+    return { sentences: [chosen.sentence, `${guest} is a copy of it already.`], steps: [] };
   const saved = await readSavedGuest(directory, backup);
   const host = await hostFor(guest, mode, backup, pool ?? Object.values(saved.pools)[0], fleet);
   const remote = new RemoteGuest(guest, host, fleet);
   const isUnassigned = !backup.owner || backup.owner.endsWith(".unrecorded");
   const guestId =
     mode === "copy" ? newId(id, id.slice(-8)) : isUnassigned ? newId(backup.uuid, id) : (backup.owner as string);
-  const { plan, step: fill } = await planTask(remote, { kind: "restore", source, mode, id, pool, ifLost, guestId });
+  const task = { kind: "restore", source, mode, id, pool, ifLost, guestId, ...(isRefresh && { isRefresh }) } as const;
+  const { plan, step: fill } = await planTask(remote, task);
   if (plan.restored === undefined) return { host, sentences: plan.sentences, steps: [] };
   for (const state of plan.restored.keepsFirmware ? [] : saved.firmware)
     if (state?.kind === "tpm") backups.lend(id, source, state.sealed.to, request.key);
-  const created = fill.paths ?? [];
-  const xml = await withDiskCaches(plan.restored.xml, created, fleet);
-  const use: JobStep = { kind: "use-restored", task: { kind: "use-restored", source, mode, ...plan.restored, xml } };
-  const made = `The backup ${backup.name} of ${backup.guest} was made at ${new Date(backup.createdMs).toISOString()}.`;
+  const use: Use = {
+    kind: "use-restored",
+    source,
+    mode,
+    ...plan.restored,
+    xml: await withDiskCaches(plan.restored.xml, fill.paths ?? [], fleet),
+    ...(isForeign && mode !== "copy" && { series: backup.series, isRefresh }),
+  };
   const rest =
     mode === "replace"
-      ? await replacing(request, { fill, use, xml, dropped: plan.restored.dropped }, backups, fleet)
-      : await adding(request, { fill, use, xml, guestId: plan.restored.guestId }, mode, saved, fleet);
+      ? await replacing(guest, { fill, use }, ifLost, record, fleet)
+      : await adding(request, { fill, use }, saved, backup, fleet);
   const doubt =
     earlierDamage === undefined
       ? []
@@ -90,50 +104,52 @@ async function plan(request: Request, { fleet, id }: PlanContext): Promise<Plann
   return {
     host,
     backup: backup.name,
-    sentences: [made, ...doubt, ...plan.sentences, ...rest.sentences],
+    sentences: [chosen.sentence, ...doubt, ...plan.sentences, ...rest.sentences],
     steps: rest.steps,
   };
 }
 
-async function choose(request: Request, backups: BackupAccess, fleet: FleetAccess) {
-  const { guest, as, key, at, if_lost: ifLost } = request;
-  const isForeign = key !== undefined && !backups.isOwnKey(key);
-  const present = isForeign ? undefined : backups.guest(guest);
-  const catalog = await backups.catalog(backups.directory(request.from, key));
-  const known = isForeign ? { guest } : backups.choice(guest);
-  const choice = { ...known, id: request.id, name: request.backup, atMs: at ? endOf(at) : undefined };
-  const { backup, isOwn, earlierDamage } = asRefused(guest, () => chooseBackup(catalog, choice));
-  const mode: Mode = as !== undefined ? "copy" : isForeign ? "foreign" : present === undefined ? "add" : "replace";
+/** Undefined if a restore that names no guest has found only the backups of another guest of that name. */
+async function modeOf(request: Request, chosen: ChosenBackup, backups: BackupAccess, fleet: FleetAccess) {
+  const [{ guest, as, if_lost: ifLost }, { backup, isOwn, isForeign }] = [request, chosen];
+  const present = backups.guest(guest);
+  const mode: Mode = as !== undefined ? "copy" : present !== undefined ? "replace" : isForeign ? "foreign" : "add";
   const besideIt = "Restore it beside that one with --as NAME.";
   if (ifLost && mode !== "replace") throw refusal(`the policy does not promise ${guest}`, "Restore it by its name.");
   if (mode !== "replace") await refuseExisting(as ?? guest, fleet);
+  const holder = mode === "add" || mode === "foreign" ? backups.nameOf(backup.uuid) : undefined;
+  if (holder !== undefined) throw refusal(`the guest ${holder} has the UUID of that backup`, besideIt);
+  if (mode !== "replace") return mode;
   // A guest that has lost its record has lost its id too. A backup in doubt gets here only if it was named.
   const mayBeOwn = backups.isUnrecorded(guest) || backup.owner === null;
   const uuid = present?.identity?.uuid ?? (present?.promise.id && uuidOfId(present.promise.id));
-  if (mode === "replace" && !isOwn && !(mayBeOwn && (uuid ?? backup.uuid) === backup.uuid)) {
+  if (isForeign) await requireRefreshable(request, backup, backups.recordOf(guest), fleet);
+  else if (!isOwn && !(mayBeOwn && (uuid ?? backup.uuid) === backup.uuid)) {
     if (ifLost && !mayBeOwn) return undefined;
     throw refusal(`the backup ${backup.name} is of another guest that has had the name ${guest}`, besideIt);
   }
-  const holder = mode === "add" || mode === "foreign" ? backups.nameOf(backup.uuid) : undefined;
-  if (holder !== undefined) throw refusal(`the guest ${holder} has the UUID of that backup`, besideIt);
-  if (mode === "replace" && request.host_class !== undefined)
+  // The command that has made a spare copy is repeated unchanged each night.
+  if (request.host_class !== undefined && !(isForeign && request.host_class === present?.promise.hostClass))
     throw refusal(`policy already says where ${guest} runs`, "Leave --host out.");
-  return { backup, mode, earlierDamage };
+  return mode;
 }
 
-/** A time includes the whole of its last unit. */
-function endOf(time: string): number {
-  const [, seconds, fraction = ""] = /T\d\d:\d\d(:\d\d)?(?:\.(\d+))?/.exec(time) ?? [];
-  return Date.parse(time) + (seconds === undefined ? 60_000 : 10 ** Math.max(0, 3 - fraction.length)) - 1;
-}
-
-function asRefused<Result>(guest: string, decide: () => Result): Result {
-  try {
-    return decide();
-  } catch (error) {
-    if (!(error instanceof Refusal)) throw error;
-    throw refusal(error.message, `See \`berth backup list ${guestWord(guest)}\`.`);
-  }
+async function requireRefreshable(
+  request: Request,
+  backup: Backup,
+  record: StateRecord | undefined,
+  fleet: FleetAccess,
+) {
+  const why = whyNoRefresh(request.guest, record, backup);
+  if (why !== undefined) throw refusal(why);
+  // @until 0.7.0: release 0.5.0 does not know these steps.
+  requireLevel(6, "the refresh of a copy", await fleet.rollout());
+  const { backup: last = "" } = record?.extension?.lastRestore?.spare ?? {};
+  if (backup.name < last && (request.at ?? request.backup) === undefined)
+    throw refusal(
+      `${request.guest} is a copy of the later backup ${last}, which that directory lacks`,
+      "Copy the directory again, or name the earlier backup with --backup.",
+    );
 }
 
 /** Prefers the guest's last host, which has its local disks and is known to be able to run it. */
@@ -148,50 +164,41 @@ async function hostFor(guest: string, mode: Mode, backup: Backup, pool: string |
 
 interface Parts {
   readonly fill: JobStep;
-  readonly use: JobStep;
-  readonly xml: string;
-  readonly dropped?: string[] | undefined;
-  readonly guestId?: string | undefined;
+  readonly use: Use;
 }
 
-async function replacing({ guest, if_lost: ifLost }: Request, parts: Parts, backups: BackupAccess, fleet: FleetAccess) {
-  const { fill, use, xml, dropped } = parts;
-  const [created, parse] = [fill.paths ?? [], parseXml(xml)];
-  const state = backups.guest(guest)?.promise.state;
-  if (state === "suspended")
-    throw refusal(
-      `${guest} is promised as suspended, and its memory belongs to its old disks`,
-      'Promise it as "down" first.',
-    );
-  // A guest that cannot be stopped must be refused before its disks are copied.
-  if (state !== "down") await fleet.operate({ command: { kind: "stop", guest, operator: "a restore" }, dry_run: true });
-  const [stop, start]: JobStep[][] =
-    state === "down" ? [[], []] : [[{ kind: "stop", onlyIfOff: ifLost }], [{ kind: "start" }]];
+async function replacing(
+  guest: string,
+  { fill, use }: Parts,
+  ifLost: boolean | undefined,
+  record: StateRecord | undefined,
+  fleet: FleetAccess,
+) {
+  const [created, parse] = [fill.paths ?? [], parseXml(use.xml)];
   const disks = [...(parse.ok ? disksByTarget(parse.root) : [])]
     .filter(([, disk]) => created.includes(readDisk(disk)?.place ?? ""))
     .map(([key, disk]) => ({ key, xml: writeInline(disk) }));
-  const fills = created.length > 0 ? [fill] : [];
   // A guest whose disks are lost stays off meanwhile, so that it cannot start on them if they reappear.
-  const first = ifLost ? [...(stop ?? []), ...fills] : [...fills, ...(stop ?? [])];
-  const edit = { kind: "move-disks", disks, dropped, isOptional: true } as const;
-  return {
-    sentences: ifLost
-      ? []
-      : [
-          `warning: ${guest} is then shut down, by force if it takes too long. It continues without what it has written since, and without its snapshots.`,
-        ],
-    steps: [...first, use, ...(start ?? []), { kind: "policy", edit } as const],
-  };
+  const before = created.length > 0 ? [fill] : [];
+  const steps = await switchSteps(guest, { before, use, disks, isKeptOff: ifLost }, fleet);
+  if (use.isRefresh) {
+    const { disks: copied = {}, spare } = record?.extension?.lastRestore ?? {};
+    const replaced = (record?.disks ?? []).flatMap(({ target, source }) =>
+      copied[target] === source.place && disks.some(({ key }) => key === target) ? source : [],
+    );
+    const task = { kind: "delete-copy", disks: replaced, modifiedMs: spare?.modifiedMs ?? {} } as const;
+    const sentences = replaced.map(({ place }) => `${place} is then deleted. ${guest} has never run with it.`);
+    return { sentences, steps: [...steps, { kind: task.kind, task }] };
+  }
+  const warning = `warning: ${guest} is then shut down, by force if it takes too long. It continues without what it has written since.`;
+  const undo = `\`berth restore ${guestWord(guest)} --undo\` returns to its present state.`;
+  return { sentences: ifLost ? [] : [warning, undo], steps };
 }
 
 /** The guest is promised as down until it has its record, so that it cannot start with blank firmware state. */
-async function adding(
-  request: Request,
-  { fill, use, xml, guestId }: Parts,
-  mode: Mode,
-  saved: SavedGuest,
-  fleet: FleetAccess,
-) {
+async function adding(request: Request, { fill, use }: Parts, saved: SavedGuest, backup: Backup, fleet: FleetAccess) {
+  const { mode, xml, guestId } = use;
+  const isSecond = mode === "copy" && fleet.backups?.nameOf(backup.uuid) !== undefined;
   const { as: guest = request.guest } = request;
   const isForeign = request.key !== undefined && fleet.backups?.isOwnKey(request.key) === false;
   const { host_class: hostClass = isForeign ? "any" : saved.promise.hostClass } = request;
@@ -201,7 +208,7 @@ async function adding(
     xml,
     hostClass,
     bundle,
-    meta: saved.promise.meta,
+    meta: [...new Set([...saved.promise.meta, ...(isSecond ? ["berth_backup=off"] : [])])],
     details: promiseDetailsSchema.parse(saved.promise),
     isNew: mode === "copy",
     id: writesIds(await fleet.rollout()) ? guestId : undefined,
@@ -220,7 +227,7 @@ async function adding(
       : isStopped
         ? `${guest} was stopped ${stop ? "before its deletion" : "at that time"}, and stays off until ${stop?.until ?? later}.`
         : `${guest} starts once it is restored.`;
-  const steps: JobStep[] = [fill, { kind: "policy", edit }, use];
+  const steps: JobStep[] = [fill, { kind: "policy", edit }, { kind: use.kind, task: use }];
   if (isStopped && !isDown) steps.push({ kind: "stop" });
   if (!isDown) steps.push({ kind: "policy", edit: { kind: "bring-up" } });
   return {
@@ -228,6 +235,9 @@ async function adding(
       ...kept.map(
         (disk) => `warning: An earlier guest named ${guest} has left ${disk}, which may be newer. It is kept.`,
       ),
+      ...(isSecond
+        ? [`${guest} gets no backups until you run \`berth set ${guestWord(guest)} --backup-every 24h\`.`]
+        : []),
       ...(mode === "copy"
         ? [
             `${guest} gets its own UUID and MAC addresses. Its links are down until you remove <link state='down'/> with \`berth policy edit\`.`,

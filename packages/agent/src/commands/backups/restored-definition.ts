@@ -29,7 +29,7 @@ import type { Backup } from "@berth/records/backups/catalog";
 import { firmwareNames } from "@berth/records/start/firmware";
 import { refusal, type TaskOf } from "../shared/task-context.ts";
 
-export interface Restoration extends Pick<TaskOf<"restore">, "mode" | "id"> {
+export interface Restoration extends Pick<TaskOf<"restore">, "mode" | "id" | "isRefresh"> {
   readonly guest: string;
   readonly backup: Backup;
   /** The definition in the backup, and the guest's present one if it is replaced. */
@@ -100,14 +100,17 @@ export function withPlannedDisks(
 
 /** Lists all that an earlier policy may name, and that the guest must not return to. */
 function leftOf(base: XmlElement, moved: readonly FirmwareLocation[], restoration: Restoration) {
-  const { backup, saved, present, images, lost, mode } = restoration;
-  const series = mode === "foreign" ? undefined : backup.series;
+  const { backup, saved, present, images, lost, mode, isRefresh } = restoration;
+  const series = mode === "foreign" || isRefresh ? undefined : backup.series;
   const replaced = [...images.keys(), ...lost].flatMap((target) => {
     const disks = [present, saved].flatMap((definition) => (definition && disksByTarget(definition).get(target)) ?? []);
     const copied = backup.disks.find((disk) => disk.target === target)?.place ?? [];
     return [disks.map(describeSource), copied].flat().map((source) => ({ target, source, series }));
   });
-  const earlier = leftDisks(base).map(({ target, source, series }) => ({ target, source, series }));
+  // Each refresh deletes the copy that it replaces, and the list must not grow with every night.
+  const earlier = leftDisks(base).flatMap(({ target, source, series }) =>
+    isRefresh && images.has(target) ? [] : { target, source, series },
+  );
   const firmware = moved.map(({ kind, path }) => ({ target: kind, source: path }));
   return [...new Map([...earlier, ...replaced, ...firmware].map((disk) => [disk.source, disk])).values()];
 }

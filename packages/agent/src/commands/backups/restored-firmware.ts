@@ -9,7 +9,7 @@ import { diskHost, imageFiles } from "@berth/storage";
 import { inspectFirmware } from "../../storage/records/firmware-state.ts";
 import { fleetImageUsers } from "../shared/image-users.ts";
 import { type DiskGuest, reachableHosts, refusal, type TaskOf } from "../shared/task-context.ts";
-import type { SavedGuest } from "./saved-guest.ts";
+import type { FirmwareStates, SavedGuest } from "./saved-guest.ts";
 
 type Subject = Pick<DiskGuest, "deps" | "guest">;
 type Mode = TaskOf<"restore">["mode"];
@@ -61,8 +61,9 @@ export async function requireNoOriginal({ deps }: Subject, definition: XmlElemen
 /** @throws AgentError unless the guest's present firmware can use the state in its backup */
 export async function requireFittingFirmware(
   guest: string,
-  saved: SavedGuest & { readonly definition: XmlElement },
+  saved: { readonly definition: XmlElement; readonly firmware: SavedGuest["firmware"] | FirmwareStates },
   present: XmlElement,
+  origin: "backup" | "former state" = "backup",
 ): Promise<void> {
   const [then, now] = [firmwareTraits(saved.definition), firmwareTraits(present)];
   const sizeAt = (path: string | undefined) =>
@@ -85,6 +86,6 @@ export async function requireFittingFirmware(
   });
   if (misfit !== undefined)
     throw refusal(
-      `the backup does not fit the hardware of ${guest}: ${misfit}; promise that hardware again, or restore a copy with --as NAME`,
+      `the ${origin} does not fit the hardware of ${guest}: ${misfit}; promise that hardware again${origin === "backup" ? ", or restore a copy with --as NAME" : ""}`,
     );
 }

@@ -16,6 +16,9 @@ export const firmwareFilesSchema = z.record(
   z.string(),
 );
 
+export const firmwareStatesSchema = z.array(z.object({ kind: z.enum(["nvram", "tpm"]), files: firmwareFilesSchema }));
+export type FirmwareStates = z.infer<typeof firmwareStatesSchema>;
+
 const texts = z.array(z.string()).readonly();
 
 /** The attributes of a promise beside its definition and its place. A backup of release 0.5.0 has none of them. */

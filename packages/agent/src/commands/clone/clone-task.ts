@@ -147,7 +147,7 @@ async function planCopies(subject: DiskGuest, disks: readonly TaskDisk[], name: 
       throw refusal(`${target} is not a file, so it can be copied only while ${guest} runs`);
     const directory = file === undefined ? deps.config.volumeDir : dirname(file);
     const to = await freePath(deps, `${directory}/${name}${copies.length === 0 ? "" : `-${target}`}`);
-    const bytes = (await estimate(subject, disk)) ?? (await running?.capacityBytes(target));
+    const bytes = (await estimateCopy(subject, disk)) ?? (await running?.capacityBytes(target));
     copies.push({ ...disk, to, bytes: bytes ?? 0 });
   }
   for (const [directory, there] of Map.groupBy(copies, ({ to }) => dirname(to)))
@@ -156,13 +156,6 @@ async function planCopies(subject: DiskGuest, disks: readonly TaskDisk[], name: 
       there.reduce((sum, { bytes }) => sum + bytes, 0),
     );
   return copies;
-}
-
-/** Only the copy of a stopped guest skips the zeros of a raw image whose file system does not report its holes. */
-async function estimate(subject: DiskGuest, disk: TaskDisk): Promise<number | undefined> {
-  const bytes = await estimateCopy(subject, disk);
-  if (bytes === undefined || subject.running !== undefined || disk.format !== "raw") return bytes;
-  return Math.min(bytes, (await imageFiles.sizes(stoppedImageOf(subject.deps, disk))).usedBytes);
 }
 
 function copyDisks(subject: DiskGuest, copies: readonly Copy[], control: TaskControl): Promise<void> {

@@ -1,6 +1,6 @@
 /** The guests that policy no longer promises, and whose disks or backups remain. */
 import { type GuestId, versionHost } from "@berth/claims";
-import { GuestBackups } from "@berth/records/backups/catalog";
+import { type Backup, GuestBackups } from "@berth/records/backups/catalog";
 import type { FormerGuestItem } from "../../status/items/backup-items.ts";
 import { promisedGuests } from "../backups/guest-identity.ts";
 import { guestHosts, refusal, type TaskDependencies } from "../shared/task-context.ts";
@@ -30,15 +30,14 @@ export function withFormerGuest(deps: TaskDependencies, guest: GuestId): TaskDep
 /** By name, and then oldest first. */
 export async function listFormerGuests(deps: TaskDependencies): Promise<readonly FormerGuestItem[]> {
   const { backups, startCheck } = deps;
-  const catalog = backups.plan && (await backups.catalog().catch(() => null));
-  const saved = Map.groupBy(new GuestBackups(catalog?.backups ?? []).all, ({ owner }) => owner);
+  const saved = await savedGuests(deps).catch(() => undefined);
   const present = new Set([...promisedGuests(deps).keys()].map((each) => backups.guest(each)?.identity?.id));
   const known = new Map(startCheck.formerGuests().map((each) => [each.id, each]));
   const items: FormerGuestItem[] = [];
-  for (const id of new Set([...[...known.keys()].reverse(), ...saved.keys()])) {
-    const [guest, [last]] = [known.get(id ?? ""), saved.get(id) ?? []];
+  for (const id of new Set([...[...known.keys()].reverse(), ...(saved?.keys() ?? [])])) {
+    const [guest, last] = [known.get(id), saved?.get(id)];
     const lastName = guest?.name ?? last?.guest ?? "";
-    if (!id || present.has(id)) continue;
+    if (present.has(id)) continue;
     const disks = guest?.record ? await remainingDisks(deps, guest.record) : (guest?.disks ?? []);
     if (disks.length === 0 && last === undefined) continue;
     items.push({
@@ -46,9 +45,19 @@ export async function listFormerGuests(deps: TaskDependencies): Promise<readonly
       id,
       host: guestHosts(deps).find((host) => versionHost(host) === guest?.host) ?? last?.host ?? null,
       kept_disks: disks,
-      backups: catalog === null ? null : (saved.get(id)?.length ?? 0),
+      backups: saved === undefined ? null : (last?.count ?? 0),
       last_backup_at: last ? new Date(last.createdMs).toISOString() : null,
     });
   }
   return items.sort((a, b) => a.name.localeCompare(b.name));
+}
+
+async function savedGuests({ backups }: TaskDependencies) {
+  const saved = new Map<string, Pick<Backup, "guest" | "host" | "createdMs"> & { readonly count: number }>();
+  for await (const catalog of backups.plan === undefined ? [] : backups.catalogs())
+    for (const own of new GuestBackups(catalog.backups).byOwner()) {
+      const { owner, guest, host, createdMs } = own[0] as Backup;
+      if (owner) saved.set(owner, { guest, host, createdMs, count: own.length });
+    }
+  return saved;
 }

@@ -1,9 +1,11 @@
 import { formatBytes } from "@berth/model";
+import { backupPeriodMs, tagValues } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import { newGuestFields } from "../../converge/new-guest-schema.ts";
 import type { GuestDetails } from "../../guests/guest-calls.ts";
 import { refusal } from "../../operations/host-checks.ts";
+import { requireLevel } from "../../operations/member-checks.ts";
 import { name } from "../../operations/operation.ts";
 import { commandRow, onGuest, type PlanContext, type PlannedCommand, planTask } from "../guest-command.ts";
 import { RemoteGuest } from "../shared/remote-guest.ts";
@@ -18,6 +20,11 @@ const command = onGuest("set", {
   pool: shape.pool.describe("Moves the disks to this pool. It cannot be combined with other changes."),
   memory_mib: shape.memoryMib.optional(),
   up: z.literal(true).optional().describe("Makes policy run a guest that it keeps down. It is the only change."),
+  backup_every: z
+    .string()
+    .refine((text) => backupPeriodMs(text) !== undefined, "must be a period from 15m to 24h")
+    .optional()
+    .describe("How often the guest is backed up. It is the only change."),
   disks: z
     .array(z.strictObject({ target: name.optional(), size_mib: shape.diskMib }))
     .max(26)
@@ -34,9 +41,24 @@ export const set = commandRow({
 });
 
 async function plan(
-  { guest: name, cpus, memory_mib, disks = [], pool, up }: z.infer<typeof command.request>,
+  { guest: name, cpus, memory_mib, disks = [], pool, up, backup_every: period }: z.infer<typeof command.request>,
   { fleet, id }: PlanContext,
 ): Promise<PlannedCommand> {
+  if (period !== undefined) {
+    // @until 0.7.0: release 0.5.0 does not know this edit.
+    requireLevel(6, "--backup-every", await fleet.rollout());
+    if ((up ?? pool ?? cpus ?? memory_mib ?? disks[0]) !== undefined)
+      throw refusal("--backup-every cannot be combined with other changes", "Use two commands.");
+    const others = tagValues(fleet.backups?.guest(name)?.promise.meta ?? [], "berth_backup");
+    const tags = {
+      berth_backup_every: backupPeriodMs(period) === backupPeriodMs("24h") ? [] : [period],
+      ...(others.includes("off") && { berth_backup: others.filter((value) => value !== "off") }),
+    };
+    return {
+      sentences: [`${name} is backed up every ${period}.`],
+      steps: [{ kind: "policy", edit: { kind: "set-tags", tags } }],
+    };
+  }
   const guest = await RemoteGuest.find(name, fleet);
   if (up) return planBringUp(guest, (pool ?? cpus ?? memory_mib ?? disks[0]) !== undefined);
   if (pool !== undefined && (cpus ?? memory_mib ?? disks[0]) !== undefined)

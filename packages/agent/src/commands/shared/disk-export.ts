@@ -20,7 +20,7 @@ export function withExport<Result>(
   { deps, guest, signal, warn }: Pick<DiskGuest, "deps" | "guest"> & Pick<TaskControl, "signal" | "warn">,
   images: GuestImages,
   targets: readonly string[],
-  use: (disks: ExportedDisks, signal: AbortSignal) => Promise<Result>,
+  use: (disks: ExportedDisks, signal: AbortSignal, scratchFiles: ReadonlyMap<string, string>) => Promise<Result>,
   atMoment = async () => {},
 ): Promise<Result> {
   const around = (capture: () => Promise<void>) => withFrozenFileSystems(images, warn, () => capture().then(atMoment));
@@ -77,7 +77,12 @@ export function stoppedImageOf({ policy }: TaskDependencies, disk: TaskDisk): im
 /** Estimates the size of a disk's copy. Undefined if only the running guest can read the disk. */
 export async function estimateCopy({ deps, running }: DiskGuest, disk: TaskDisk): Promise<number | undefined> {
   if (disk.file === undefined) return undefined;
-  const measure = async () => imageFiles.copyBytes(stoppedImageOf(deps, disk));
+  const measure = async () => {
+    const image = stoppedImageOf(deps, disk);
+    const bytes = await imageFiles.copyBytes(image);
+    // A copy skips the zeros of a raw image, also if its file system does not report them as holes.
+    return disk.format === "raw" ? Math.min(bytes, (await imageFiles.sizes(image)).usedBytes) : bytes;
+  };
   return running === undefined ? measure() : measure().catch(() => undefined);
 }
 

@@ -17,11 +17,11 @@ export async function requireSpace(directory: string, bytes: number): Promise<vo
 const pollMs = 100;
 
 /** Aborts `work` once it reaches the reserve of a directory. Estimates can be too low, and guests write meanwhile. */
-export async function withinReserve(
+export async function withinReserve<Result>(
   directories: ReadonlySet<string>,
   signal: AbortSignal,
-  work: (signal: AbortSignal) => Promise<void>,
-): Promise<void> {
+  work: (signal: AbortSignal) => Promise<Result>,
+): Promise<Result> {
   const watch = new AbortController();
   const poll = async (directory: string) => {
     for (; !watch.signal.aborted; await delay(pollMs)) {
@@ -34,7 +34,7 @@ export async function withinReserve(
   };
   for (const directory of directories) poll(directory).catch((error: unknown) => watch.abort(error));
   try {
-    await work(AbortSignal.any([signal, watch.signal]));
+    return await work(AbortSignal.any([signal, watch.signal]));
   } catch (error) {
     // The lack of space says more than the failure of the tool that it has ended.
     throw watch.signal.aborted ? watch.signal.reason : error;

@@ -32,7 +32,7 @@ export interface TaskDependencies
   readonly pools: PoolService;
   readonly spaceMonitor: { refresh(): void };
   readonly diskAccess: Pick<DiskAccess, "use">;
-  readonly hypervisors: Pick<HostHypervisors, "of" | "uriOf" | "hasMemory">;
+  readonly hypervisors: Pick<HostHypervisors, "of" | "uriOf" | "hasMemory" | "connections">;
   readonly records: Pick<StateRecordStore, "get" | "guests" | "withFirmwareAt">;
   readonly startCheck: IdentityCheck & Pick<StartCheck, "dataObstacles" | "incompleteCopy" | "reverting">;
   readonly recorder: Pick<StateRecorder, "machine" | "aboutToCommit" | "endStop">;

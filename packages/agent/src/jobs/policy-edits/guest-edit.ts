@@ -55,6 +55,8 @@ export const guestEditSchema = z.discriminatedUnion("kind", [
     isNew: z.boolean(),
     id: text.optional(),
   }),
+  /** Replaces all values of each tag. */
+  z.object({ kind: z.literal("set-tags"), tags: z.record(text, z.array(text)) }),
   /** Promises the guest under another name, as down. */
   z.object({ kind: z.literal("rename"), name: text, id: text }),
   /** `name` is that of a renamed guest. */
@@ -203,6 +205,14 @@ function editPromise(
         );
       });
       break;
+    case "set-tags": {
+      const others = Object.keys(edit.tags).reduce(withoutTag, promise.meta);
+      const added = Object.entries(edit.tags).flatMap(([tag, values]) => values.map((value) => `${tag}=${value}`));
+      const isSame =
+        others.length + added.length === promise.meta.length && added.every((tag) => promise.meta.includes(tag));
+      if (!isSame) editor.setAttribute("meta", [...others, ...added]);
+      break;
+    }
     case "retire":
       if (isManagedType(promise.type))
         throw new NotEditable("it runs outside the fleet, where a deletion may include its disks", promise);

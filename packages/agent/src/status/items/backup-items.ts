@@ -8,8 +8,8 @@ export interface BackupItem {
   readonly kind: "full" | "incremental";
   /** What its own files take. */
   readonly bytes: number;
-  /** `unverified`: its digests have not been compared since it was written. */
-  readonly state: "verified" | "unverified" | "damaged";
+  /** `unverified`: its digests have not been compared since it was written. `suspect`: it may lack some writes. */
+  readonly state: "verified" | "unverified" | "suspect" | "damaged";
   readonly problem: string | null;
   readonly guest_id: string | null;
   /** Release 0.5.0 has made it, and nothing shows for which guest. It never expires, and is restored only by its name. */

@@ -1,5 +1,6 @@
 import type { Report } from "@berth/p2p/schemas/host-reports";
 import { isOverdue } from "@berth/records/backups/schedule";
+import { periodOf } from "../../guests/backup-period.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { BackupStatus, GuestBackupItem } from "../items/backup-items.ts";
 import { memoizePerSnapshot } from "./memoize.ts";
@@ -15,20 +16,24 @@ export const backupStatus = memoizePerSnapshot((snapshot: AgentSnapshot): Backup
   // Later entries win, and those are from reachable hosts.
   const states = new Map(reports.flatMap(([, { guests }]) => guests.map((state) => [state.guest, state] as const)));
   const { promises, guarded } = snapshot.policy;
-  const names = [...promises, ...guarded].flatMap(({ kind, name, state }) =>
-    kind === "guest" && state !== "delete" ? name : [],
+  const guests = new Map(
+    [...promises, ...guarded].flatMap((each) =>
+      each.kind === "guest" && each.state !== "delete" ? [[each.name, each]] : [],
+    ),
   );
   return {
-    guests: [...new Set(names)].map((guest) => itemOf(guest, states.get(guest), snapshot.wallClockMs)),
+    guests: [...guests].map(([guest, promise]) =>
+      itemOf(guest, states.get(guest), snapshot.wallClockMs, periodOf(promise)),
+    ),
     problems: reports.flatMap(([host, { problem }]) => (problem && isReachable(host) ? { host, reason: problem } : [])),
     exposed_on: reports.flatMap(([host, { isExposed }]) => (isExposed && isReachable(host) ? host : [])),
   };
 });
 
-function itemOf(guest: string, state: GuestState | undefined, nowMs: number): GuestBackupItem {
+function itemOf(guest: string, state: GuestState | undefined, nowMs: number, periodMs: number): GuestBackupItem {
   return {
     guest,
-    state: state === undefined ? "unknown" : verdictOf(state, nowMs),
+    state: state === undefined ? "unknown" : verdictOf(state, nowMs, periodMs),
     last_at: state?.lastMs === undefined ? null : new Date(state.lastMs).toISOString(),
     reason: state?.excluded ?? state?.problem ?? null,
     damage: state?.damage ?? null,
@@ -37,9 +42,9 @@ function itemOf(guest: string, state: GuestState | undefined, nowMs: number): Gu
   };
 }
 
-function verdictOf(state: GuestState, nowMs: number): GuestBackupItem["state"] {
+function verdictOf(state: GuestState, nowMs: number, periodMs: number): GuestBackupItem["state"] {
   if (state.excluded !== undefined) return "excluded";
-  if (isOverdue(state, nowMs)) return "overdue";
+  if (isOverdue(state, nowMs, periodMs)) return "overdue";
   if (state.problem !== undefined) return "failed";
   return state.lastMs === undefined ? "pending" : "good";
 }

@@ -65,6 +65,14 @@ const extensionSchema: z.ZodType<RecordExtension & { readonly sizesOf?: string }
   unchecked: texts.exactOptional(),
   formerUuids: texts.exactOptional(),
   displaced: z.array(displaced).exactOptional(),
+  lastRestore: z
+    .object({
+      job: text,
+      disks: z.record(text, text),
+      former: z.object({ host: text, places: texts, wasUsed: flag }).exactOptional(),
+      spare: z.object({ backup: text, series: text, modifiedMs: z.record(text, z.number()) }).exactOptional(),
+    })
+    .exactOptional(),
   formerNames: texts.exactOptional(),
   renamedFrom: text.exactOptional(),
   keptMs: z.record(text, z.number()).exactOptional(),
