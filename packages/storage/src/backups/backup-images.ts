@@ -120,7 +120,7 @@ export class BackupImages {
   }
 }
 
-/** The writer has the lowest priority. It stays in the agent's cgroup, so that it ends with the agent. */
+/** The writer has the lowest priority. The agent's unit names the command that also gives it a cgroup of low weight. */
 async function runWriter<Result>(request: WriterRequest, { signal, onProgress }: Progress): Promise<Result> {
   let rest = "";
   let last = "";
@@ -133,7 +133,8 @@ async function runWriter<Result>(request: WriterRequest, { signal, onProgress }:
   };
   const node = [process.execPath, fileURLToPath(new URL(writer, import.meta.url))];
   const options = { input: JSON.stringify(request), env: { NODE_OPTIONS: "" }, timeoutMs: copyTimeoutMs };
-  await runTool(["nice", "-n", "39", "ionice", "-t", "-c2", "-n7", ...node], {
+  const background = process.env.BERTH_BACKGROUND?.split(" ") ?? [];
+  await runTool(["nice", "-n", "39", "ionice", "-t", "-c2", "-n7", ...background, ...node], {
     ...options,
     signal,
     onOutput,
