@@ -57,7 +57,6 @@ const table = {
   borg: {
     packages: {
       borgbackup: "/usr/bin/borg",
-      restic: "/usr/bin/restic",
       "libnbd-bin": "/usr/bin/nbdcopy",
       openssl: "/usr/bin/openssl",
     },
@@ -239,6 +238,7 @@ const table = {
     obstacle: () => namespaceProblem() ?? systemdHostProblem(),
     packages: { systemd: "/lib/systemd/systemd" },
   },
+  restic: { packages: { restic: "/usr/bin/restic" } },
   "vm-image": {
     packages: {
       mmdebstrap: "/usr/bin/mmdebstrap",

@@ -41,7 +41,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   bench: {
     description: "each part of the benchmark at a tiny size, without judging its times",
     files: ["test/bench/bench.system.test.ts", "test/bench/soak.integration.test.ts"],
-    needs: ["libvirt", "cfengine", "dpkg", "time", "fuse", "borg", "virtnbdbackup", "latest-release"],
+    needs: ["libvirt", "cfengine", "dpkg", "time", "fuse", "borg", "restic", "virtnbdbackup", "latest-release"],
   },
   copies: {
     description: "every command that copies a disk, on storage that fails early, late or only at the last flush",
@@ -155,7 +155,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   manual: {
     description: "the transcripts of the operations manual, typed on systemd hosts",
     files: ["test/manual/{guests,maintenance,operations}.system.test.ts"],
-    needs: ["libvirt", "systemd-host"],
+    needs: ["libvirt", "systemd-host", "restic"],
   },
   monitoring: {
     description: "the status page in Chromium, alerts and dashboard in promtool",

@@ -34,8 +34,9 @@ export class MachineRoom {
     await Promise.all(names.map((name) => this.replace(name)));
   }
 
-  /** Replaces a machine with a fresh one. `/media/stick` is shared, and stands for a USB stick. */
+  /** Adds a fresh machine, or replaces one. `/media/stick` is shared, and stands for a USB stick. */
   async replace(name: string, root = this.#rootOf(name)): Promise<void> {
+    if (!this.#names.includes(name)) this.#names = [...this.#names, name];
     await this.lose(name);
     const host = await SystemdHost.boot(this.#share, root);
     this.#hosts.set(name, host);
