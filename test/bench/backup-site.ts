@@ -10,6 +10,9 @@ export interface Cost {
   readonly wallSeconds: number;
   /** Of every process on the fleet's hosts, including QEMU, libvirtd and the FUSE servers. */
   readonly cpuSeconds: number;
+  /** The parts of that time which the FUSE servers and the guests' QEMU have taken. */
+  readonly storageSeconds: number;
+  readonly qemuSeconds: number;
   /** The largest resident memory of a process on the guest's host, by its name. */
   readonly memoryMib: ReadonlyMap<string, number>;
   readonly output: string;
@@ -29,7 +32,9 @@ export class BackupBench {
   static async start(guests: Readonly<Record<string, readonly [number, number]>>, checkout?: string) {
     const command = { name: "", line: "", achieves: {}, disks: ["qcow2"] } as const;
     const subjects = Object.keys(guests).map((guest) => ({ guest, command }));
-    const bench = new BackupBench(await Site.start(subjects, { isPinned: true, ...(checkout && { checkout }) }));
+    // FUSE would otherwise split each write into pages, which no real share does.
+    const nas = { options: "-o big_writes" };
+    const bench = new BackupBench(await Site.start(subjects, { isPinned: true, nas, ...(checkout && { checkout }) }));
     for (const [guest, [virtualMib, dataMib]] of Object.entries(guests)) {
       const [raw, disk] = [`${bench.site.fleet.storage}/raw`, `${bench.site.fleet.storage}/${guest}-0.qcow2`];
       await bench.site.berth(`stop ${guest} --yes`);
@@ -96,11 +101,13 @@ export class BackupBench {
       }
     };
     const sampling = setInterval(sample, 250);
-    const [startMs, cpuBefore] = [performance.now(), cpuSecondsOf(hosts)];
+    const times = () => [/^/, /^bindfs/, /^qemu-system/].map((name) => cpuSecondsOf(hosts, name));
+    const [startMs, before] = [performance.now(), times()];
     const output = await work().finally(() => clearInterval(sampling));
-    const [wallSeconds, cpuSeconds] = [(performance.now() - startMs) / 1_000, cpuSecondsOf(hosts) - cpuBefore];
+    const wallSeconds = (performance.now() - startMs) / 1_000;
+    const [cpuSeconds = 0, storageSeconds = 0, qemuSeconds = 0] = times().map((now, at) => now - (before[at] ?? 0));
     sample();
-    return { wallSeconds, cpuSeconds, memoryMib, output };
+    return { wallSeconds, cpuSeconds, storageSeconds, qemuSeconds, memoryMib, output };
   }
 
   [Symbol.asyncDispose](): Promise<void> {

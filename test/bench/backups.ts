@@ -35,10 +35,9 @@ export async function benchBackups(size: Size): Promise<readonly Target[]> {
   };
   const rows = Object.entries(costs).map(([what, cost]) => [
     what,
-    cost.wallSeconds.toFixed(2),
-    cost.cpuSeconds.toFixed(2),
+    ...[cost.wallSeconds, cost.cpuSeconds, cost.storageSeconds, cost.qemuSeconds].map((each) => each.toFixed(2)),
   ]);
-  process.stdout.write(markdown([`${mib} MiB`, "seconds", "CPU seconds"], rows));
+  process.stdout.write(markdown([`${mib} MiB`, "seconds", "CPU seconds", "of which storage", "QEMU"], rows));
   process.stdout.write(`One run each; load before ${load}.\n`);
   const ratio = (what: string, limit: number, seen: number, unit: string) => ({ what, limit, seen, unit });
   const cpu = (what: string, limit: number, cost: Cost, peer: Cost, name: string) =>

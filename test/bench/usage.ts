@@ -75,7 +75,7 @@ export function peakMib(pid: number): number {
 }
 
 /** The CPU time of everything that has run on these hosts, including their guests. */
-export function cpuSecondsOf(hosts: readonly FleetHost[]): number {
+export function cpuSecondsOf(hosts: readonly FleetHost[], named = /^/): number {
   const processes = hosts.flatMap(({ libvirtd }) => processesIn(libvirtd.outsidePath("/proc")));
-  return sum(processes.map(({ ownSeconds, childSeconds }) => ownSeconds + childSeconds));
+  return sum(processes.map(({ name, ownSeconds, childSeconds }) => (named.test(name) ? ownSeconds + childSeconds : 0)));
 }

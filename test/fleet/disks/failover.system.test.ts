@@ -17,7 +17,7 @@ const { fleet, on, run, runs, sh, write, contentsOf } = diskSite(
   ],
   "truncate -s 16M db.raw deep.raw; qemu-img create -f qcow2 web.qcow2 4M; mkdir files /run/files",
   // The merge takes four seconds, so that the power cut interrupts it.
-  { writeRate: "4M" },
+  { options: "--write-rate=4M" },
 );
 const h2 = on("h2");
 

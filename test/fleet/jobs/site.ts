@@ -30,6 +30,7 @@ export interface SiteOptions {
   readonly isSmall?: true;
   /** Policy names h2 for every guest, which is pinned there. */
   readonly isPinned?: true;
+  readonly nas?: { readonly options: string };
 }
 
 export const blockBytes = 65_536;
@@ -59,7 +60,7 @@ export class Site {
 
   /** Resolves once every guest runs on h2 and has its history. */
   static async start(subjects: readonly Subject[], options: SiteOptions): Promise<Site> {
-    const { profile = "standard", isSmall, isPinned, checkout } = options;
+    const { profile = "standard", isSmall, isPinned, checkout, nas = {} } = options;
     const existing = subjects.filter(({ command }) => command.disks.length > 0);
     let mounted: string | undefined;
     const fleet = await Fleet.start({
@@ -71,7 +72,7 @@ export class Site {
       })),
       config: [`volume_dir: ${nasPath}`, "sign_for_members: true"],
       ...(checkout !== undefined && { checkout }),
-      nas: {},
+      nas,
       berth: false,
       prepare([first]) {
         mounted = isSmall && first?.disk("../../storage");

@@ -27,7 +27,7 @@ export type FileOptions = AgentOptions &
 
 export async function listFiles(guest: string, typed: string, options: FileOptions, session: Session): Promise<void> {
   const [path, backup] = [guestPath(typed), await chosenBackup(guest, options, session)];
-  const files = await withFiles(backup, tmpdir(), options, (opened) => opened.list(path));
+  const files = await withFiles(backup, tmpdir(), options, session, (opened) => opened.list(path));
   session.note(`These files are from the backup ${backup.name}.`);
   await session.list(fileView, files, outputChoice(options));
 }
@@ -41,7 +41,7 @@ export async function copyFiles(guest: string, typed: string, to: string, option
   if (!isDirectory && !(await stat(to.endsWith("/") ? to : dirname(destination)).catch(() => undefined))?.isDirectory())
     throw new CliError("NOT_FOUND", `the directory of ${to} does not exist`);
   const backup = await chosenBackup(guest, options, session);
-  await withFiles(backup, dirname(destination), options, async (opened) => {
+  await withFiles(backup, dirname(destination), options, session, async (opened) => {
     const { copy, lacks } = await opened.copy(path);
     await runTool(["sh", "-c", 'mv -nT "$1" "$2"; sync -f "$2"', "sh", copy, destination], { timeoutMs: 600_000 });
     if (await lstat(copy).catch(() => undefined)) throw exists();
@@ -71,6 +71,7 @@ async function withFiles<Result>(
   { path, name }: BackupItem,
   parent: string,
   { filesystem }: FileOptions,
+  session: Session,
   use: (files: GuestFiles) => Promise<Result>,
 ): Promise<Result> {
   const opened = await openBackup({ root: dirname(dirname(path)), uuid: basename(dirname(path)), name });
@@ -85,7 +86,7 @@ async function withFiles<Result>(
   const own = cleanup.adopt(await mkdtemp(`${parent}/.berth-`), (each) => rm(each, { recursive: true, force: true }));
   const images = backup.disks.map(({ target }) => new BackupImages(directory, backup).imageOf(target).path);
   return await withinReserve(new Set([parent]), interrupted.signal, async (signal) => {
-    await using fish = new Guestfish(images, own, signal);
+    await using fish = await Guestfish.start(images, own, signal, (text) => session.note(`warning: ${text}`, "yellow"));
     const files = new GuestFiles(fish, own);
     await files.mount(filesystem);
     return await use(files);

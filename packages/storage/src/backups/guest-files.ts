@@ -37,9 +37,7 @@ export class GuestFiles {
 
   /** Mounts one file system, or all of the guest's system where it has them. */
   async mount(device: string | undefined): Promise<void> {
-    const all = pairs(await this.#fish.run("run", "list-filesystems")).filter(
-      ([, type]) => !/^(swap|unknown)$/.test(type),
-    );
+    const all = pairs(await this.#fish.run("list-filesystems")).filter(([, type]) => !/^(swap|unknown)$/.test(type));
     const roots = device === undefined ? await this.#fish.run("inspect-os") : [];
     const listed = all.map(([name, type]) => `${name} (${type})`).join(", ");
     const remedy =

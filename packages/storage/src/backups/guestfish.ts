@@ -1,6 +1,8 @@
 /** Talks to guestfish, whose small virtual machine parses a guest's file systems instead of this host's kernel. */
+
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
+import { existsSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { AgentError } from "@berth/runtime/agent-error";
 
@@ -16,14 +18,41 @@ export function commandLine(name: string, ...words: readonly Word[]): string {
   return [name, ...words.map((word) => `"${escaped(word)}"`)].join(" ");
 }
 
+const kvmBootMs = 30_000;
+
 export class Guestfish {
   readonly #child;
   readonly #lines: AsyncIterator<string>;
   readonly #ended: Promise<AgentError>;
   readonly #mark = randomUUID();
 
-  /** @param directory where local files are written, with modes that let only the caller read them */
-  constructor(images: readonly string[], directory: string, signal?: AbortSignal) {
+  /**
+   * Resolves once the machine runs. A nested host may have a KVM in which no kernel boots, and libguestfs would wait
+   * twenty minutes for that.
+   * @param directory where local files are written, with modes that let only the caller read them
+   */
+  static async start(images: readonly string[], directory: string, signal: AbortSignal, warn: (text: string) => void) {
+    const boot = async (env: NodeJS.ProcessEnv, deadlineMs?: number) => {
+      const fish = new Guestfish(images, directory, signal, env);
+      const timer = deadlineMs === undefined ? undefined : setTimeout(() => fish.#child.kill(), deadlineMs);
+      try {
+        await fish.run("run");
+        return fish;
+      } catch (error) {
+        if (signal.aborted || !fish.#child.killed) throw error;
+        return undefined;
+      } finally {
+        clearTimeout(timer);
+      }
+    };
+    const usesKvm = existsSync("/dev/kvm") && process.env.LIBGUESTFS_BACKEND_SETTINGS === undefined;
+    const first = await boot({}, usesKvm ? kvmBootMs : undefined);
+    if (first !== undefined) return first;
+    warn(`libguestfs has not started with KVM within ${kvmBootMs / 1_000} s, so it is started again without KVM.`);
+    return (await boot({ LIBGUESTFS_BACKEND_SETTINGS: "force_tcg" })) as Guestfish;
+  }
+
+  private constructor(images: readonly string[], directory: string, signal: AbortSignal, settings: NodeJS.ProcessEnv) {
     const args = [
       "--ro",
       "--pipe-error",
@@ -31,7 +60,7 @@ export class Guestfish {
       ...images.flatMap((image) => ["--format=qcow2", "-a", image]),
     ];
     // libvirt's back end would change the owner of the backup's files.
-    const env = { ...process.env, LIBGUESTFS_BACKEND: "direct", LC_ALL: "C" };
+    const env = { ...process.env, ...settings, LIBGUESTFS_BACKEND: "direct", LC_ALL: "C" };
     this.#child = spawn("guestfish", args, { cwd: directory, env, signal });
     this.#child.stdin.on("error", () => {});
     this.#lines = createInterface({ input: this.#child.stdout })[Symbol.asyncIterator]();

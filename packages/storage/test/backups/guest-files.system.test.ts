@@ -58,7 +58,8 @@ beforeAll(() => {
 async function open(images: readonly string[], device?: string) {
   const directory = await mkdtemp(`${root}/own-`);
   await using opening = new AsyncDisposableStack();
-  const files = new GuestFiles(opening.use(new Guestfish(images, directory)), directory);
+  const fish = await Guestfish.start(images, directory, new AbortController().signal, () => {});
+  const files = new GuestFiles(opening.use(fish), directory);
   await files.mount(device);
   const opened = opening.move();
   return Object.assign(files, { [Symbol.asyncDispose]: () => opened.disposeAsync() });

@@ -1,10 +1,7 @@
 /** `berth backup ls` and `copy` on a real chain. Each start of libguestfs takes half a minute without KVM. */
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { nasPath } from "../../../support/fleet/fleet-host.ts";
 import { BackupSite, directory } from "../site.ts";
-
-// A test machine may have a /dev/kvm that does not work.
-vi.stubEnv("LIBGUESTFS_BACKEND_SETTINGS", "force_tcg");
 
 test("files come from the chosen backup of a chain, and nothing is overwritten", { timeout: 900_000 }, async () => {
   const backups = await BackupSite.start({ files: { disks: ["raw"] } });

@@ -14,7 +14,8 @@ export async function requireSpace(directory: string, bytes: number): Promise<vo
     );
 }
 
-const pollMs = 100;
+/** Each look starts a process, so the next one is due when 4 GiB a second could have reached the reserve. */
+const pollMs = (freeBytes: number) => Math.min(2_000, Math.max(100, (freeBytes - reserveBytes) / 2 ** 22));
 
 /** Aborts `work` once it reaches the reserve of a directory. Estimates can be too low, and guests write meanwhile. */
 export async function withinReserve<Result>(
@@ -24,12 +25,13 @@ export async function withinReserve<Result>(
 ): Promise<Result> {
   const watch = new AbortController();
   const poll = async (directory: string) => {
-    for (; !watch.signal.aborted; await delay(pollMs)) {
+    for (;;) {
       const free = await imageFiles.freeBytes(directory);
       if (free < reserveBytes)
         throw refusal(
           `the copy was ended, because ${directory} has only ${formatBytes(free)} left; free some space there`,
         );
+      await delay(pollMs(free), undefined, { signal: watch.signal });
     }
   };
   for (const directory of directories) poll(directory).catch((error: unknown) => watch.abort(error));

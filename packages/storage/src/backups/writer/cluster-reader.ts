@@ -5,6 +5,8 @@ import { clusterBytes, digestBytes } from "./clusters.ts";
 import { type NbdAddress, NbdClient } from "./nbd-client.ts";
 
 export const batchClustersMax = 32;
+/** QEMU maps fresh memory for each larger request, which doubles its CPU time. */
+const requestBytes = 4 * clusterBytes;
 
 /** Consecutive clusters of one window. */
 export interface Batch {
@@ -47,7 +49,8 @@ export class ClusterReader implements Disposable {
 
   async read({ first, count, isZero, known }: Batch): Promise<ReadBatch> {
     const bytes = isZero ? 0 : Math.min(count * clusterBytes, this.#client.bytes - first * clusterBytes);
-    if (bytes > 0) await this.#client.read(first * clusterBytes, this.#data.subarray(0, bytes));
+    for (let at = 0; at < bytes; at += requestBytes)
+      await this.#client.read(first * clusterBytes + at, this.#data.subarray(at, Math.min(at + requestBytes, bytes)));
     if (!isZero) this.#data.fill(0, bytes, count * clusterBytes);
     const digests = Buffer.alloc(count * digestBytes);
     const [clusters, frames]: [number[], Uint8Array[]] = [[], []];
