@@ -121,13 +121,16 @@ export function poolContract(
     await bed.sh("h1", `mkdir -p ${directory}`);
     await berth(`backup setup ${directory} --at ${(new Date().getHours() + 12) % 24}:00 --key-file /run/recovery.key`);
     await berth("backup create web");
+    await write("6 2M 1M");
+    expect(await berth("backup create web")).toContain("It has read 1MiB.");
     await write("5 2M 1M");
     await berth("stop web --yes");
     await berth("backup create web");
     const { items } = await agent().backupList({ guest: "web" });
-    expect(items.map(({ kind }) => kind)).toEqual(["full", "incremental"]);
+    expect(items.map(({ kind }) => kind)).toEqual(["full", "incremental", "incremental"]);
     for (const [options, range] of [
       ["", "5 2M 1M"],
+      [`--backup ${items[1]?.name}`, "6 2M 1M"],
       [`--backup ${items[0]?.name}`, "2 2M 1M"],
     ] as const) {
       const [old] = await volumes("web");
