@@ -126,7 +126,7 @@ type ListOptions = AgentOptions & OutputChoice & SourceOptions;
 type TestOptions = JobOptions & SourceOptions & ChoiceOptions & { readonly wait?: string };
 
 async function test(guest: string, options: TestOptions, session: Session): Promise<void> {
-  const seconds = options.wait === undefined ? undefined : Math.ceil(parsePeriod("--wait", options.wait) / 1_000);
+  const seconds = options.wait === undefined ? undefined : Math.ceil(parsePeriod("--wait", options.wait));
   const choice = { ...readChoice(options, session), ...(await readSource(options)) };
   await runJob({ kind: "test-backup", guest, ...choice, wait_seconds: seconds }, options, session);
   if (!options.dryRun)

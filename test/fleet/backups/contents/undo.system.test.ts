@@ -88,6 +88,7 @@ test("the test of a guest without an agent saves its screen, and claims nothing"
   const [, path, host = ""] =
     /it is not known whether the backup boots\.\s+Its screen is in (\S+) on (h\d)/.exec(said) ?? [];
   expect(path, said).toBeDefined();
+  expect(said).toContain("within 3 s");
   expect((await backups.site.fleet.host(host).libvirtd.run("head", "-c4", path as string)).stdout).toContain("PNG");
   expect([await digests(), await stateOfBoot()]).toEqual(before);
   expect(await leftovers()).toBe("");
