@@ -108,6 +108,17 @@ export async function backingFiles(path: string): Promise<readonly ImageFile[]> 
   return below.map(({ filename, format }) => ({ path: filename, format }));
 }
 
+/** Returns the image's file and those below it. Undefined unless each is a raw or qcow2 file that holds its own data. */
+export async function plainFiles({ path, format }: ImageFile): Promise<readonly string[] | undefined> {
+  const text = await qemuImg(["info", "--force-share", "--backing-chain", "--output=json", "-f", format, path], {});
+  const chain: { filename: string; format: string; "format-specific"?: { data: { "data-file"?: string } } }[] =
+    JSON.parse(text);
+  const isPlain = chain.every(
+    (image) => ["raw", "qcow2"].includes(image.format) && !image["format-specific"]?.data["data-file"],
+  );
+  return isPlain ? chain.map(({ filename }) => filename) : undefined;
+}
+
 /** Returns the size of an uncompressed qcow2 copy. Holes count as data if the file system does not report them. */
 export async function copyBytes(image: ImageFile): Promise<number> {
   const args = ["measure", "--force-share", "--output=json", "-f", image.format, "-O", "qcow2", nameOf(image)];

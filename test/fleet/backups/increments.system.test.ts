@@ -34,7 +34,7 @@ test("a running guest's increment reads what its bitmap names, on a qcow2 and a 
   await write(2, 1);
   expect(await backUp()).toBe("incremental, bitmap, 1 2 0");
   await write(3, 2);
-  expect(await backups.berth("backup create db")).toContain("It has read 128KiB.");
+  expect(await backups.berth("backup create db")).toContain("It has read 256KiB.");
   const states = async () => (await backups.list("db")).map(({ state }) => state);
   await expect.poll(states, soon).toEqual(["verified", "verified", "verified"]);
 });
@@ -50,6 +50,13 @@ test("after a snapshot, its merge and a migration, the increment is a scan, and 
   await backups.berth("move db --yes");
   expect(await backUp()).toBe("incremental, scan, 4 5 6");
   await write(7, 0);
+  expect(await backUp()).toBe("incremental, bitmap, 7 5 6");
+});
+
+test("a disk that has shrunk and grown again is scanned", async () => {
+  await backups.onHostOf("db", "for size in 128K 1M; do virsh blockresize db vdb $size; done");
+  expect(await backUp()).toBe("incremental, bitmap, scan, 7 5 6, 7 5 0");
+  await write(6, 2);
   expect(await backUp()).toBe("incremental, bitmap, 7 5 6");
 });
 

@@ -66,8 +66,8 @@ test("Berth clones, backs up and restores a guest that AppArmor confines", async
   await runs("ledger");
   const before = await diskOf("ledger");
   await sh("berth backup create ledger");
-  expect(await sh("berth backup create ledger")).toContain("It has read 0B");
-  expect(await sh("berth backup test ledger --wait 2")).toContain("Its screen is in");
+  expect(await sh("berth backup create ledger")).toContain("It has read 64KiB");
+  expect(await sh("berth backup test ledger --wait 2s")).toContain("Its screen is in");
   await sh("berth clone ledger twin; berth stop ledger --yes; berth backup create ledger");
   expect(await sh("berth backup list ledger")).toMatch(/ full .* incremental /s);
   await sh("berth restore ledger --yes; berth start ledger");

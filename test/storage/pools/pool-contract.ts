@@ -122,7 +122,7 @@ export function poolContract(
     await berth(`backup setup ${directory} --at ${(new Date().getHours() + 12) % 24}:00 --key-file /run/recovery.key`);
     await berth("backup create web");
     await write("6 2M 1M");
-    expect(await berth("backup create web")).toContain("It has read 1MiB.");
+    expect(await berth("backup create web")).toMatch(/It has read 1(\.\d+)?MiB/);
     await write("5 2M 1M");
     await berth("stop web --yes");
     await berth("backup create web");

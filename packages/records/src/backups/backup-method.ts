@@ -35,8 +35,10 @@ export interface Lineage {
  * @param last the guest's newest backup
  */
 export function lineageOf(backups: GuestBackups, last: Backup | undefined, next: NextBackup): Lineage {
-  const chain = last === undefined || backups.problemOf(last) !== undefined ? [] : backups.chainOf(last);
-  const first = chain.at(-1);
+  const fresh = { level: levels.day, base: [], since: [] };
+  if (last === undefined || backups.problemOf(last) !== undefined) return fresh;
+  const chain = backups.chainOf(last);
+  const first = chain.at(-1) as Backup;
   const fits = ({ disks }: Backup) =>
     disks.length === next.disks.length &&
     disks.every(
@@ -44,9 +46,8 @@ export function lineageOf(backups: GuestBackups, last: Backup | undefined, next:
         // Release 0.5.0 has written no lists to compare with.
         method !== undefined && target === next.disks[index]?.target && bytes <= next.disks[index].bytes,
     );
-  if (last === undefined || first === undefined || !chain.every(fits))
-    return { level: levels.day, base: [], since: [] };
-  const full = { level: levels.day, base: [], since: chain };
+  if (!chain.every(fits)) return fresh;
+  const full = { ...fresh, since: chain };
   const isNewDay = last.createdMs < next.dailySlotMs;
   const isOld = Math.round((next.nowMs - first.createdMs) / dayMs) >= (next.chainDays ?? Number.POSITIVE_INFINITY);
   if (next.isFull || monthOf(first) !== monthOf(next) || (isNewDay && isOld)) return full;
@@ -87,8 +88,9 @@ export type Method = NonNullable<BackedUpDisk["method"]>;
 
 export function methodFor({ base, since }: Lineage, facts: DiskFacts): Method {
   const last = since[0] ?? base[0];
-  const saved = last?.disks.find(({ target }) => target === facts.target);
-  if (last === undefined || saved === undefined || facts.alwaysScans) return "scan";
+  if (last === undefined) return "scan";
+  const saved = last.disks.find(({ target }) => target === facts.target);
+  if (saved === undefined || last.isSuspect || facts.alwaysScans) return "scan";
   // No bitmap names the new part of a grown volume.
   const parentBytes = base[0]?.disks.find(({ target }) => target === facts.target)?.bytes ?? saved.bytes;
   if (saved.bytes !== facts.bytes || parentBytes !== facts.bytes) return "scan";
@@ -104,13 +106,18 @@ export function methodFor({ base, since }: Lineage, facts: DiskFacts): Method {
   return mayBeSpared ? "bitmap" : "audit";
 }
 
+/** The backup whose audit has found the miss may have failed, or been deleted. @param own the guest's backups */
+export function distrustsBitmaps(own: readonly Backup[]): boolean {
+  return own.some((backup) => backup.isSuspect || backup.distrustsBitmaps);
+}
+
 export const imageName = (target: string) => `${target}.qcow2`;
 export const listName = (target: string) => `${target}.blocks`;
 
 /** Returns the backups that may lack what an audit has found outside the bitmap. @param own the guest's, newest first */
 export function suspectBackups(own: readonly Backup[], target: string): readonly Backup[] {
-  const diskOf = ({ disks }: Backup) => disks.find((disk) => disk.target === target);
-  const scannedMs = own[0] && diskOf(own[0])?.scannedMs;
+  const diskOf = (backup: Backup | undefined) => backup?.disks.find((disk) => disk.target === target);
+  const scannedMs = diskOf(own[0])?.scannedMs;
   return own.filter((backup) => {
     const { method, scannedMs: after } = diskOf(backup) ?? {};
     return after === scannedMs && (method === "bitmap" || method === "unchanged");

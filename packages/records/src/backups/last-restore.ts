@@ -1,7 +1,9 @@
 /** Decides whether a restore can be undone, and whether a spare fleet's copy of a guest can be replaced. */
+
 import { type FoundDisk, isFound, isSameDisk, sourceAt } from "../disks.ts";
 import { knownPlaces } from "../former-disks.ts";
 import type { LastRestore } from "../record-extension.ts";
+import type { BaseObstacle } from "../start/base-check.ts";
 import type { RecordedDisk, StateRecord } from "../state-record.ts";
 import type { Backup } from "./catalog.ts";
 
@@ -13,7 +15,7 @@ export function followRestore(last: LastRestore | undefined, disks: readonly Rec
   const { spare, ...rest } = last;
   const isUsed = disks.some((disk) => chainOf(disk).some((place) => last.former?.places.includes(place)));
   const former = last.former && { former: { ...last.former, ...(isUsed && { wasUsed: true as const }) } };
-  return { ...rest, ...former, ...(spare && !isRunning && { spare }) };
+  return { ...rest, ...former, ...(isRunning ? {} : spare && { spare }) };
 }
 
 /** Returns the images that a guest had written to, for those targets whose disks a restore replaces. */
@@ -38,10 +40,13 @@ export interface UndoFacts {
   readonly found: ReadonlyMap<string, FoundDisk>;
   /** Another guest that has or has had each place. */
   readonly users: ReadonlyMap<string, string>;
+  /** What the check of a start finds against the backing images of the former record. */
+  readonly bases: readonly Pick<BaseObstacle, "path" | "why">[];
 }
 
 /** Says why the former disks may no longer have the state that the guest has left in them. */
-export function undoObstacle({ record, former, modifiedMs, targets, found, users }: UndoFacts): string | undefined {
+export function undoObstacle(facts: UndoFacts): string | undefined {
+  const { record, former, modifiedMs, targets, found, users } = facts;
   const { disks: restored = {}, former: kept } = record.extension?.lastRestore ?? {};
   if (kept?.wasUsed) return `${record.guest} has had one of its former disks again since the restore`;
   for (const [target, place] of Object.entries(restored))
@@ -57,7 +62,8 @@ export function undoObstacle({ record, former, modifiedMs, targets, found, users
     if (thenMs === undefined) return `${path} could not be inspected during the restore, so it may have changed`;
     if (here.stamp.modifiedMs !== thenMs) return `${path} has been written since the restore`;
   }
-  return undefined;
+  const below = former.disks.flatMap(({ target, backing }) => (targets.includes(target) ? backing : []));
+  return facts.bases.find(({ path }) => below.includes(path))?.why;
 }
 
 /**

@@ -190,9 +190,8 @@ export class StartCheck {
     return awaitHome(this.#ports, guest, () => this.recordOf(guest));
   }
 
-  /** Checks the backing images for a live migration, which opens those of the disks that it does not copy. */
-  *baseObstacles(guest: GuestId): Task<readonly BaseObstacle[]> {
-    const record = this.recordOf(guest);
+  /** Checks the backing images for a live migration, or those of an earlier record to which the guest is to return. */
+  *baseObstacles(guest: GuestId, record = this.recordOf(guest)): Task<readonly BaseObstacle[]> {
     return record?.extension?.bases === undefined ? [] : ((yield* this.#gather([{ record }]))[0]?.bases ?? []);
   }
 

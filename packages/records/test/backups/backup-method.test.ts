@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import {
   bitmapName,
   type DiskFacts,
+  distrustsBitmaps,
   lineageOf,
   methodFor,
   type NextBackup,
@@ -44,6 +45,12 @@ describe("the next backup", () => {
   test("is audited against the last chain even if it is full, unless that chain is of no use", () => {
     expect(lineage(days(2), 32).since).toHaveLength(2);
     expect(lineage([backup(1)], 2)).toEqual({ level: levels.day, base: [], since: [] });
+  });
+
+  test("of a guest that is backed up daily is never thinned", () => {
+    const sameDay = { dailySlotMs: timeOf(2), nowMs: timeOf(2) + 1 };
+    expect(lineage(days(2), 2, sameDay).level).toBe(levels.day);
+    expect(lineage(days(2), 2, { ...sameDay, isFrequent: true }).level).toBe(levels.quarter);
   });
 
   test("ends a chain of 60 files", () => {
@@ -98,6 +105,7 @@ describe("a disk is read", () => {
     ["scan", "with a bitmap that does not record", { bitmaps: [{ ...bitmap, isRecording: false }] }],
     ["scan", "with an inconsistent bitmap", { bitmaps: [{ ...bitmap, isInconsistent: true }] }],
     ["scan", "after a bitmap has missed a write", {}, [{ ...last, distrustsBitmaps: true }]],
+    ["scan", "if the last backup is suspect", {}, [{ ...last, isSuspect: true }]],
     ["scan", "if the last backup lacks it", { target: "vdb" }],
     ["scan", "if it has grown since the last backup", { bytes: 2 }, [saved(1, undefined, {}, { bytes: 2 })], [last]],
     ["scan", "if it has grown since the parent", {}, [saved(1, undefined, {}, { bytes: 0 })], [last]],
@@ -118,4 +126,9 @@ test("a missed write makes those backups suspect that have relied on the last sc
   const own = [after(5, "unchanged", 3), after(4, "bitmap", 3), after(3, "audit", 3), after(2, "bitmap", 1), saved(1)];
   expect(suspectBackups(own, "vda").map(({ serial }) => serial)).toEqual([5, 4]);
   expect(suspectBackups(own, "vdb")).toEqual([]);
+});
+
+test("a guest's bitmaps stay distrusted for as long as any of its backups shows a miss", () => {
+  const after = (more: Partial<Backup>) => distrustsBitmaps([saved(2, 1), saved(1, undefined, more)]);
+  expect([after({}), after({ isSuspect: true }), after({ distrustsBitmaps: true })]).toEqual([false, true, true]);
 });

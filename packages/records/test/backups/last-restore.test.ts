@@ -57,7 +57,12 @@ describe("the undoing of a restore", () => {
     targets: ["vda"],
     ...at(file(3)),
     users: new Map(),
+    bases: [],
   };
+  const onChangedBase = (target: string) => ({
+    former: record({ disks: [disk("/old"), disk("/old", { target, backing: ["/template"] })] }),
+    bases: [{ path: "/template", why: "its backing image /template is missing" }],
+  });
   const stoppedAt = (stoppedMs: number) => {
     const sizes = { "/old": { format: "raw", virtualBytes: 1, fileBytes: 1, stoppedMs } } as const;
     return { former: record({ disks: [disk("/old")], extension: { sizes } }) };
@@ -68,6 +73,7 @@ describe("the undoing of a restore", () => {
     ["the restored disk has a snapshot", restored([disk("/overlay", { backing: ["/new"] })])],
     ["the restored disk was moved", restored([disk("/pool")], { formerDisks: ["/new"] })],
     ["the guest has got another disk", restored([disk("/new"), disk("/more", { target: "vdb" })])],
+    ["the base of a disk that stays has changed", onChangedBase("vdb")],
     ["the former disk is a device", { ...at(device), modifiedMs: {} }],
     ["the former volume is inactive", at({ ...missing, awaitsAcquire: true })],
     ["the former disk has no recorded ids", { former: record({ disks: [disk("/old", { ids: [] })] }) }],
@@ -84,6 +90,7 @@ describe("the undoing of a restore", () => {
     ],
     ["its disk vda is no longer the restored one", restored([disk("/other")])],
     ["its disk vda is no longer the restored one", restored([disk("/new", { target: "vdb" })])],
+    ["its backing image /template is missing", onChangedBase("vda")],
     ["web has used /old", { users: new Map([["/old", "web"]]) }],
     ["/old is missing", { found: new Map() }],
     ["/old is missing", at(missing)],

@@ -30,6 +30,18 @@ describe("a restore", () => {
     expect(() => chosen(catalog, { atMs: 0 })).toThrow("db has no such backup");
   });
 
+  test("takes a suspect backup only by force", () => {
+    const catalog = catalogOf([backup(1), backup(2, 1, { isSuspect: true })]);
+    expect(() => chosen(catalog)).toThrow("may lack writes");
+    expect(chosen(catalog, { acceptsSuspect: true })).toEqual([2, true]);
+  });
+
+  test("takes a named backup only if it is of the guest with the given id", () => {
+    const catalog = catalogOf([...chain(1, 2), backup(3, undefined, { owner: "u.former" })]);
+    expect(chosen(catalog, { name: nameOf(1) })).toEqual([1, true]);
+    expect(() => chosen(catalog, { name: nameOf(3), id: "u.db" })).toThrow("no such backup");
+  });
+
   test("never takes an older backup in place of a damaged one", () => {
     const doubtful = chooseBackup(catalogOf([backup(1), backup(2, 1, damaged)]), { guest: "db", identity: db });
     expect([doubtful.backup.serial, doubtful.earlierDamage]).toEqual([2, "rot"]);

@@ -19,6 +19,24 @@ describe("retention", () => {
     expect(expired(backups, 63, 2)).toEqual([33, 2, 1]);
   });
 
+  test("keeps only the first full backup of a month if chains end sooner", () => {
+    const backups = [backup(1, 0.5), backup(2), backup(3), ...chain(60, 63)];
+    const retention = { keepDays: 3, keepMonths: 3, endsChains: true };
+    expect(expiredFolders(catalogOf(backups), retention, timeOf(63)).map(({ name }) => name)).toEqual(
+      [3, 1].map(nameOf),
+    );
+    expect(expired(backups, 63, 3)).toEqual([1]);
+  });
+
+  test("thins a backup only once its time has passed", () => {
+    const thinned = (laterMs: number) => {
+      const quarter = backup(1, undefined, { isScheduled: true, level: 0 });
+      const catalog = catalogOf([quarter, backup(2, undefined, { createdMs: timeOf(1) + laterMs })]);
+      return expiredFolders(catalog, { keepDays: 3, keepMonths: 0 }, timeOf(2)).length;
+    };
+    expect([thinned(6 * hourMs), thinned(6 * hourMs + 1)]).toEqual([0, 1]);
+  });
+
   test("keeps a guest's last verified backup and its last good one", () => {
     const old = [backup(1, undefined, verified), backup(2), backup(3)];
     const rotten = [10, 11, 12].map((day) => backup(day, undefined, damaged));

@@ -55,9 +55,9 @@ export class BackupImages {
       list: this.#path(list),
       backing: base[0] && backingName(base[0].name, target),
     } as const;
-    const { readBytes, missed, ...written } = await runWriter<CopyResult>(request, progress);
+    const { readBytes, missed, method, ...written } = await runWriter<CopyResult>(request, progress);
     const files: Manifest["files"] = { [image]: written.image, [list]: written.list };
-    return { files, readBytes, missed };
+    return { files, readBytes, missed, method };
   }
 
   /**

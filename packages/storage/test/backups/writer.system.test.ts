@@ -126,11 +126,22 @@ test("threads write the same image, and an increment reads and stores only what 
   expect(full.readBytes).toBe(101 * mebibyte);
   disk.io("write -P 9 510M 128K", "write -P 7 2047G 64K", "discard 520M 80M");
   const increment = await disk.backUp([full], [], true);
-  expect(increment.readBytes).toBe(3 * cluster);
+  expect(increment.readBytes).toBe(4 * cluster);
   expect(increment.files["vda.qcow2"]?.bytes).toBeLessThan(mebibyte);
   await disk.expectSaved(increment);
   const scanned = await disk.backUp([increment, full]);
   expect(scanned.files["vda.blocks"]?.bytes).toBe(0);
+});
+
+test("a trusted bitmap that lacks a write to the last data is audited", async () => {
+  const disk = new Disk(64 * mebibyte);
+  disk.io("write -P 1 0 8M");
+  const full = await disk.backUp();
+  disk.io("write -P 2 7M 1M");
+  disk.forgetChanges();
+  const backup = await disk.backUp([full], [], true);
+  expect([backup.method, backup.missed]).toEqual(["audit", 16]);
+  await disk.expectSaved(backup);
 });
 
 test("an audit counts the writes that the bitmap lacks, and its own backup has them", async () => {
@@ -143,6 +154,22 @@ test("an audit counts the writes that the bitmap lacks, and its own backup has t
   const audit = await disk.backUp([full], [], false);
   expect(audit.missed).toBe(4);
   await disk.expectSaved(audit);
+});
+
+test.each([
+  ["a cut below the last data", "scan", 3, []],
+  ["a cut, after which the end is written again", "scan", 3, ["write -P 5 1020M 4M"]],
+  ["no cut", undefined, 2048, ["write -P 5 1020M 4M"]],
+])("a trusted bitmap after %s leads to the method %s", async (_, method, mib, later) => {
+  const disk = new Disk(2048 * mebibyte);
+  disk.io("write -P 1 0 4M", "write -P 2 1020M 4M", "write -P 3 1500M 1M");
+  const full = await disk.backUp();
+  disk.io("write -z 1500M 1M");
+  const chain = [await disk.backUp([full], [], true), full];
+  disk.io(`truncate ${mib * mebibyte}`, "truncate 2G", ...later);
+  const backup = await disk.backUp(chain, [], true);
+  expect(backup.method).toBe(method);
+  await disk.expectSaved(backup);
 });
 
 function flip(path: string, at: number): void {

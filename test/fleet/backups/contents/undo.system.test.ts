@@ -58,6 +58,40 @@ test("it brings the firmware state and an external snapshot back", async () => {
   await backups.berth("restore boot --undo --yes");
   await backups.berth("snapshot delete boot one --yes");
   expect(await stateOfBoot()).toEqual(["later", "1 5 0"]);
+  expect(await backups.berth("restore boot --undo --dry-run")).toContain("returns to the disks");
+});
+
+test("it is refused if the former disk's backing image has changed or is gone", async () => {
+  await backups.site.sh(
+    `cp base/qcow2 template.qcow2; qemu-img create -f qcow2 -F qcow2 -b ${nasPath}/template.qcow2 thin.qcow2`,
+  );
+  await backups.adopt(
+    "thin",
+    `<disk type='file'><driver type='qcow2'/><source file='${nasPath}/thin.qcow2'/><target dev='vda'/></disk>`,
+  );
+  for (const line of ["backup create thin", "restore thin --yes"]) await backups.berth(line);
+  await backups.berth("restore thin --undo --dry-run");
+  await backups.site.sh("qemu-io -c 'write -P 7 0 1M' template.qcow2");
+  expect(await backups.refusal("restore thin --undo --yes")).toMatch(
+    /backing image \S+template.qcow2 is not the image/,
+  );
+  await backups.site.sh("rm template.qcow2");
+  expect(await backups.refusal("restore thin --undo --yes")).toContain("template.qcow2 is missing");
+  await backups.berth("delete thin --yes");
+});
+
+test("a stopped guest whose image has its data in another file is read each time", async () => {
+  await backups.site.sh(
+    `qemu-img create -f qcow2 -o data_file=${nasPath}/split.raw,data_file_raw=on split.qcow2 1M; chmod 666 split.*`,
+  );
+  await backups.adopt(
+    "split",
+    `<disk type='file'><driver type='qcow2'/><source file='${nasPath}/split.qcow2'/><target dev='vda'/></disk>`,
+  );
+  for (const line of ["stop split --yes", "backup create split"]) await backups.berth(line);
+  await backups.site.sh("qemu-io -f raw -c 'write -P 3 0 64k' split.raw");
+  await backups.berth("backup create split");
+  expect(await backups.blocksIn(`${(await backups.list("split")).at(-1)?.path}/vda.qcow2`)).toBe("3 0 0");
 });
 
 test("it is refused once a former disk has been used or written, and the guest runs on", async () => {

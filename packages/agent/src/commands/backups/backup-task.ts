@@ -27,7 +27,7 @@ import {
 import { agentChannel } from "@berth/drivers/libvirt/guest-agent";
 import { formatBytes, formatCount, type GuestPromise, guestWord } from "@berth/model";
 import { statedText } from "@berth/planner";
-import { lineageOf, suspectBackups } from "@berth/records/backups/backup-method";
+import { distrustsBitmaps, lineageOf, suspectBackups } from "@berth/records/backups/backup-method";
 import { GuestBackups, type Manifest } from "@berth/records/backups/catalog";
 import { dayMs } from "@berth/records/backups/schedule";
 import { fingerprintOf } from "@berth/records/disks";
@@ -176,7 +176,7 @@ async function run(subject: Subject, task: TaskOf<"back-up">, control: TaskContr
       parent: lineage.base[0]?.name,
       level: lineage.level,
       isScheduled: task.isScheduled,
-      distrustsBitmaps: wrong.length > 0 || own[0]?.distrustsBitmaps,
+      distrustsBitmaps: distrustsBitmaps(own) || wrong.length > 0 || undefined,
       record: record && { epoch: record.epoch, serial: record.serial },
       disks: disks.map(({ files: _files, readBytes: _read, missed: _missed, ...disk }) => disk),
       files,

@@ -5,7 +5,7 @@ import type { TopImage } from "@berth/drivers/libvirt/guest-bitmaps";
 import type { GuestImages } from "@berth/drivers/libvirt/guest-images";
 import { bitmapName, type DiskFacts, type Lineage, type Method, methodFor } from "@berth/records/backups/backup-method";
 import { type BackedUpDisk, type Backup, type Folder, levels, type Manifest } from "@berth/records/backups/catalog";
-import { type imageFiles, layoutParts, runTool } from "@berth/storage";
+import { imageFiles, layoutParts, runTool } from "@berth/storage";
 import { BackupImages, DamagedBase, exportBytes, type NbdAddress } from "@berth/storage/backups";
 import { withExport, withStoppedDisk } from "../shared/disk-export.ts";
 import { withinReserve } from "../shared/free-space.ts";
@@ -109,8 +109,12 @@ async function stampsOf({ deps, guest, signal }: CopyJob, disk: TaskDisk): Promi
   const recorded = deps.startCheck.recordOf(guest)?.disks.find(({ target }) => target === disk.target);
   const isPlain = layoutParts(disk.element).length === 0;
   if (disk.file === undefined || recorded?.source.place !== disk.file || !isPlain) return undefined;
+  // An image can keep its data in a further file.
+  const chain = await imageFiles.plainFiles({ path: disk.file, format: disk.format }).catch(() => undefined);
+  if (chain === undefined) return undefined;
+  const files = new Set([...chain, ...recorded.backing]);
   const stat = ["stat", "-L", "--cached=never", "--printf=%F %i %s %.9Y %.9Z %n\\0", "--"] as const;
-  const lines = await runTool([...stat, disk.file, ...recorded.backing], { signal }).catch(() => "");
+  const lines = await runTool([...stat, ...files], { signal }).catch(() => "");
   const stamps = lines.split("\0").slice(0, -1);
   const areFiles = stamps.length > 0 && stamps.every((stamp) => stamp.startsWith("regular"));
   // The definition says how the files are read.
@@ -141,11 +145,11 @@ async function copyOnto(job: CopyJob, sources: readonly Source[], lineage: Linea
       const planned = methodFor(lineage, { ...source, nowMs: job.nowMs, alwaysScans: job.alwaysScans });
       const usesBitmap = planned === "bitmap" || planned === "audit";
       const served = usesBitmap ? await source.serveBitmap?.() : undefined;
-      const method: Method = usesBitmap && served === undefined ? "scan" : planned;
-      const bitmap = served && { ...served, isTrusted: method === "bitmap" };
+      const bitmap = served && { ...served, isTrusted: planned === "bitmap" };
       const write = (address: NbdAddress | undefined, signal: AbortSignal) =>
         images.write(target, { ...lineage, source: address, diskBytes: bytes, bitmap }, { signal, onProgress });
-      const written = await (method === "unchanged" ? write(undefined, outer) : source.open(outer, write));
+      const written = await (planned === "unchanged" ? write(undefined, outer) : source.open(outer, write));
+      const method: Method = written.method ?? (usesBitmap && served === undefined ? "scan" : planned);
       const isScan = method === "scan" || method === "audit";
       const scannedMs = isScan ? job.nowMs : job.last?.disks.find((disk) => disk.target === target)?.scannedMs;
       disks.push({ ...written, target, bytes, method, scannedMs, stamps });

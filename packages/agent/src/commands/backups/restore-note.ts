@@ -4,7 +4,7 @@ import type { WrittenDisk } from "@berth/domain-xml";
 import { writtenImages } from "@berth/records/backups/last-restore";
 import { isFound, isSameDisk, sourceAt } from "@berth/records/disks";
 import type { LastRestore } from "@berth/records/record-extension";
-import type { StoredRecord } from "@berth/records/state-record";
+import type { StateRecord, StoredRecord } from "@berth/records/state-record";
 import { encodeRecord } from "../../storage/records/record-encoding.ts";
 import { inspect, type TaskControl, type TaskOf, type TaskSubject } from "../shared/task-context.ts";
 import { keptSharedPath, readFirmwareFiles } from "./firmware-files.ts";
@@ -13,16 +13,25 @@ import type { FirmwareStates } from "./saved-guest.ts";
 
 type Job = TaskSubject & Pick<TaskControl, "signal">;
 
-/** It can be repeated, also on another host. */
+/** It can be repeated, also on another host. @param returning the record whose disks an undoing gives back */
 export async function noteRestore(
   job: Job,
   { source, series, mode, isRefresh, dropped = [] }: TaskOf<"use-restored">,
   restored: readonly WrittenDisk[],
   held: StoredRecord | undefined,
+  returning: StateRecord | undefined,
 ): Promise<LastRestore> {
   const { deps, jobId } = job;
   if (held?.extension?.lastRestore?.job === jobId) return held.extension.lastRestore;
-  const note = { job: jobId, disks: Object.fromEntries(restored.map((disk) => [disk.target, disk.source.place])) };
+  // The image below a disk's snapshots outlasts their deletion.
+  const lastingPlace = ({ target, source: { place } }: WrittenDisk) => {
+    const written = returning ? writtenImages(returning, [target]).map(({ path }) => path) : [];
+    return (
+      returning?.disks.find((disk) => disk.target === target)?.backing.findLast((path) => written.includes(path)) ??
+      place
+    );
+  };
+  const note = { job: jobId, disks: Object.fromEntries(restored.map((disk) => [disk.target, lastingPlace(disk)])) };
   const targets = [...restored.map(({ target }) => target), ...dropped];
   const images = held === undefined ? [] : writtenImages(held, targets);
   if (held !== undefined && !isRefresh && readFormerState(deps.config.stateDir, held.uuid, jobId) === undefined) {

@@ -72,8 +72,6 @@ async function plan(request: Request, { fleet, id }: PlanContext): Promise<Plann
   const isRefresh = isForeign && mode === "replace";
   const ifLost = isRefresh ? undefined : request.if_lost;
   const record = backups.recordOf(guest);
-  if (isRefresh && record?.extension?.lastRestore?.spare?.backup === backup.name)
-    return { sentences: [chosen.sentence, `${guest} is a copy of it already.`], steps: [] };
   const saved = await readSavedGuest(directory, backup);
   const host = await hostFor(guest, mode, backup, pool ?? Object.values(saved.pools)[0], fleet);
   const remote = new RemoteGuest(guest, host, fleet);
@@ -82,6 +80,9 @@ async function plan(request: Request, { fleet, id }: PlanContext): Promise<Plann
     mode === "copy" ? newId(id, id.slice(-8)) : isUnassigned ? newId(backup.uuid, id) : (backup.owner as string);
   const task = { kind: "restore", source, mode, id, pool, ifLost, guestId, ...(isRefresh && { isRefresh }) } as const;
   const { plan, step: fill } = await planTask(remote, task);
+  // The plan of the task has checked that the copy is still as it was restored.
+  if (isRefresh && record?.extension?.lastRestore?.spare?.backup === backup.name)
+    return { sentences: [chosen.sentence, `${guest} is a copy of it already.`], steps: [] };
   if (plan.restored === undefined) return { host, sentences: plan.sentences, steps: [] };
   for (const state of plan.restored.keepsFirmware ? [] : saved.firmware)
     if (state?.kind === "tpm") backups.lend(id, source, state.sealed.to, request.key);

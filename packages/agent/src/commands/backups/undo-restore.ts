@@ -1,4 +1,5 @@
 /** Returns a guest to the disks, snapshots and firmware state that its last restore has taken from it. */
+
 import { versionHost } from "@berth/claims";
 import {
   backingChain,
@@ -16,6 +17,7 @@ import { undoObstacle, writtenImages } from "@berth/records/backups/last-restore
 import { knownPlaces } from "@berth/records/former-disks";
 import { idOf, type StateRecord } from "@berth/records/state-record";
 import { reasonOf } from "@berth/runtime/agent-error";
+import { promiseOf } from "../../core/tasks.ts";
 import { refusal as commandRefusal } from "../../operations/host-checks.ts";
 import { requireLevel } from "../../operations/member-checks.ts";
 import { decodeRecord } from "../../storage/records/record-encoding.ts";
@@ -147,6 +149,7 @@ export async function requireUndoable(
     for (const place of idOf(other) === idOf(record) ? [] : knownPlaces(other))
       if (!users.has(place) && other.extension?.formerDisks?.includes(place)) users.set(place, other.guest);
   const here = new Map(found.map((each, index) => [images[index]?.path ?? "", each]));
-  const why = undoObstacle({ record, former, modifiedMs, targets, found: here, users });
+  const bases = await promiseOf(deps.startCheck.baseObstacles(guest, { ...former, applied: true }));
+  const why = undoObstacle({ record, former, modifiedMs, targets, found: here, users, bases });
   if (why !== undefined) throw cannot(why);
 }

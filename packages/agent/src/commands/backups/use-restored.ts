@@ -106,8 +106,8 @@ async function switchGuest(
     deps,
     locations.map(({ path }) => path),
   );
-  const lastRestore = await noteRestore(job, task, restored, held);
   const former = fetched?.former && decodeRecord(fetched.former.record);
+  const lastRestore = await noteRestore(job, task, restored, held, former);
   job.check();
   await define(subject, { ...task, xml: writeXml(definition) }, held, former?.extension?.history?.packed);
   const sentences: string[] = [];

@@ -34,7 +34,8 @@ export interface TaskDependencies
   readonly diskAccess: Pick<DiskAccess, "use">;
   readonly hypervisors: Pick<HostHypervisors, "of" | "uriOf" | "hasMemory" | "connections">;
   readonly records: Pick<StateRecordStore, "get" | "guests" | "withFirmwareAt">;
-  readonly startCheck: IdentityCheck & Pick<StartCheck, "dataObstacles" | "incompleteCopy" | "reverting">;
+  readonly startCheck: IdentityCheck &
+    Pick<StartCheck, "baseObstacles" | "dataObstacles" | "incompleteCopy" | "reverting">;
   readonly recorder: Pick<StateRecorder, "machine" | "aboutToCommit" | "endStop">;
   readonly preparer: Pick<StartPreparer, "redefine">;
   readonly backups: BackupStore;

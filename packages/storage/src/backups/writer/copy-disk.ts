@@ -29,6 +29,8 @@ export interface CopyResult {
   readonly readBytes: number;
   /** The clusters that differ from the last backup, although the bitmap does not name them. */
   readonly missed: number;
+  /** Set if the disk was scanned although its bitmap was trusted. */
+  readonly method?: "scan" | "audit";
 }
 
 /** @param entry the module that runs the threads of a `ReaderPool` */
@@ -46,7 +48,7 @@ export async function copyDisk(
   await using pool = source && new ReaderPool(source, entry);
   const [image, list] = [new Qcow2File(request.image, diskBytes), new OutputFile(request.list)];
   const pending: (readonly [PlannedBatch, Promise<ReadBatch>])[] = [];
-  let [readBytes, missed] = [0, 0];
+  let [readBytes, missed] = [plan?.verdict ? clusterBytes : 0, 0];
   const storeNext = async () => {
     const [batch, reading] = pending.shift() as (typeof pending)[number];
     const read = await reading;
@@ -67,7 +69,8 @@ export async function copyDisk(
   }
   while (pending.length > 0) await storeNext();
   const listed = { bytes: list.end, sha256: await list.finish() };
-  return { image: await image.finish(request.backing), list: listed, readBytes, missed };
+  const method = plan?.verdict === "cut" ? "scan" : plan?.verdict === "missed" ? "audit" : undefined;
+  return { image: await image.finish(request.backing), list: listed, readBytes, missed, ...(method && { method }) };
 }
 
 function entriesOf({ first }: PlannedBatch, { clusters, digests }: ReadBatch): Buffer {

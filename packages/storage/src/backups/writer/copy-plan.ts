@@ -1,8 +1,10 @@
 /** Decides which clusters of a disk a backup reads, one window at a time. */
+
 import { AgentError } from "@berth/runtime/agent-error";
 import { BlockListReader, type ListFile } from "./block-list.ts";
 import { type Batch, batchClustersMax } from "./cluster-reader.ts";
 import { clusterBytes, clustersIn, digestBytes, windowBytes, windowClusters } from "./clusters.ts";
+import { type CutVerdict, checkForCut } from "./cut-check.ts";
 import { allocationContext, type Extent, extentFlags, type NbdAddress, NbdClient } from "./nbd-client.ts";
 
 export interface CopySources {
@@ -29,17 +31,24 @@ export class CopyPlan implements Disposable {
   readonly #disk: NbdClient;
   readonly #map: NbdClient | undefined;
 
-  private constructor(sources: CopySources, disk: NbdClient, map: NbdClient | undefined) {
-    [this.#sources, this.#disk, this.#map] = [sources, disk, map];
+  /** Unless it is `same` or undefined, a trusted bitmap has turned out to be incomplete, and the disk is scanned. */
+  readonly verdict: CutVerdict;
+
+  private constructor(sources: CopySources, disk: NbdClient, map: NbdClient | undefined, verdict: CutVerdict) {
+    [this.#sources, this.#disk, this.#map, this.verdict] = [sources, disk, map, verdict];
   }
 
   static async open(sources: CopySources): Promise<CopyPlan> {
     const { source, bitmap } = sources;
-    const disk = await NbdClient.open(source, allocationContext);
-    const map = bitmap && (await NbdClient.open(bitmap, bitmap.context));
+    using opened = new DisposableStack();
+    const disk = opened.use(await NbdClient.open(source, allocationContext));
+    const map = opened.use(bitmap && (await NbdClient.open(bitmap, bitmap.context)));
     if (map !== undefined && map.bytes !== disk.bytes)
       throw new AgentError("OPERATION_FAILED", "the bitmap has another size than the disk");
-    return new CopyPlan(sources, disk, map);
+    const verdict =
+      map && bitmap?.isTrusted ? await checkForCut(source, map, [...sources.since, ...sources.base]) : undefined;
+    opened.move();
+    return new CopyPlan(sources, disk, map, verdict);
   }
 
   get diskBytes(): number {
@@ -47,7 +56,8 @@ export class CopyPlan implements Disposable {
   }
 
   batches(): AsyncGenerator<PlannedBatch> {
-    return this.#sources.bitmap?.isTrusted ? this.#changed(this.#map as NbdClient) : this.#scan();
+    const isTrusted = this.#sources.bitmap?.isTrusted && (this.verdict ?? "same") === "same";
+    return isTrusted ? this.#changed(this.#map as NbdClient) : this.#scan();
   }
 
   [Symbol.dispose](): void {
@@ -73,7 +83,8 @@ export class CopyPlan implements Disposable {
 
   async *#scan(): AsyncGenerator<PlannedBatch> {
     const allocated = await Ranges.of(this.#disk.extents(), hasData);
-    const dirty = this.#map && (await Ranges.of(this.#map.extents(), isDirty));
+    // A cut says nothing against the earlier backups.
+    const dirty = this.#map && this.verdict !== "cut" ? await Ranges.of(this.#map.extents(), isDirty) : undefined;
     const base = this.#sources.base.map((file) => new BlockListReader(file)).toReversed();
     const since = dirty ? this.#sources.since.map((file) => new BlockListReader(file)).toReversed() : [];
     const all = [allocated, ...base, ...since];
