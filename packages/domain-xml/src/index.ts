@@ -8,6 +8,7 @@ export * from "./definition-normalization.ts";
 export * from "./disk-driver.ts";
 export * from "./disk-error-policy.ts";
 export * from "./disk-images.ts";
+export * from "./disk-order.ts";
 export * from "./domain-builder.ts";
 export type { DefinitionEdit, Difference, EditScope, EditVersions, PartChange } from "./edit-versions.ts";
 export { pairChildren } from "./element-identity.ts";

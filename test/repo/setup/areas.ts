@@ -115,7 +115,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   backups: {
     sources: [...inAgent("commands", "jobs"), "packages/records/src/backups/", "packages/storage/src/backups/"],
-    suites: ["backups", "backup-contents"],
+    suites: ["system", "backups", "backup-contents"],
     gate: [
       "test/fleet/backups/{backups,confirmations,handwritten-identities,increments,restores,storage}.system.test.ts",
       "packages/storage/test/backups/writer.system.test.ts",

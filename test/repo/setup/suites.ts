@@ -35,7 +35,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   },
   backups: {
     description: "backups and restores of guests, and the rebuild of a fleet that has lost every machine and disk",
-    files: ["test/fleet/backups/*.system.test.ts", "packages/storage/test/backups/writer.system.test.ts"],
+    files: ["test/fleet/backups/*.system.test.ts"],
     needs: ["libvirt", "fuse", "virtnbdbackup"],
   },
   bench: {

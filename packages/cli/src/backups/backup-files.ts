@@ -1,4 +1,5 @@
 /** `berth backup ls` and `copy`. They run in the command's process, so their destination is the operator's own path. */
+
 import { randomUUID } from "node:crypto";
 import { lstat, mkdtemp, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -7,6 +8,7 @@ import { openBackup } from "@berth/agent/commands/backups/saved-guest";
 import { verifyChain } from "@berth/agent/commands/backups/verify-backups";
 import { withinReserve } from "@berth/agent/commands/shared/free-space";
 import type { BackupItem } from "@berth/agent/status/items/backup-items";
+import { areFoundInOrder } from "@berth/domain-xml";
 import { formatBytes } from "@berth/model";
 import { runTool } from "@berth/storage";
 import { BackupImages, type GuestFile, GuestFiles, Guestfish } from "@berth/storage/backups";
@@ -75,7 +77,7 @@ async function withFiles<Result>(
   use: (files: GuestFiles) => Promise<Result>,
 ): Promise<Result> {
   const opened = await openBackup({ root: dirname(dirname(path)), uuid: basename(dirname(path)), name });
-  const { directory, backup, chain } = opened;
+  const { directory, backup, chain, saved } = opened;
   await using cleanup = new AsyncDisposableStack();
   const interrupted = new AbortController();
   const interrupt = () => interrupted.abort(new CliError("REFUSED", "the command was interrupted"));
@@ -84,11 +86,12 @@ async function withFiles<Result>(
   cleanup.use(await directory.keepWhileReading(chain, randomUUID()));
   await verifyChain(opened, { signal: interrupted.signal, onProgress: () => {} }, true);
   const own = cleanup.adopt(await mkdtemp(`${parent}/.berth-`), (each) => rm(each, { recursive: true, force: true }));
-  const images = backup.disks.map(({ target }) => new BackupImages(directory, backup).imageOf(target).path);
+  const targets = backup.disks.map(({ target }) => target);
+  const images = targets.map((target) => new BackupImages(directory, backup).imageOf(target).path);
   return await withinReserve(new Set([parent]), interrupted.signal, async (signal) => {
     await using fish = await Guestfish.start(images, own, signal, (text) => session.note(`warning: ${text}`, "yellow"));
     const files = new GuestFiles(fish, own);
-    await files.mount(filesystem);
+    await files.mount(filesystem, areFoundInOrder(saved.definition, targets));
     return await use(files);
   });
 }

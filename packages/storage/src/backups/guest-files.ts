@@ -35,8 +35,11 @@ export class GuestFiles {
     this.#directory = directory;
   }
 
-  /** Mounts one file system, or all of the guest's system where it has them. */
-  async mount(device: string | undefined): Promise<void> {
+  /**
+   * Mounts one file system, or all of the guest's system where it has them.
+   * @param isInOrder the guest's kernel has found the backup's disks in their order, so a name like /dev/vdb means one
+   */
+  async mount(device: string | undefined, isInOrder: boolean): Promise<void> {
     const all = pairs(await this.#fish.run("list-filesystems")).filter(([, type]) => !/^(swap|unknown)$/.test(type));
     const roots = device === undefined ? await this.#fish.run("inspect-os") : [];
     const listed = all.map(([name, type]) => `${name} (${type})`).join(", ");
@@ -53,7 +56,9 @@ export class GuestFiles {
       roots.length === 1
         ? pairs(await this.#fish.run(commandLine("inspect-get-mountpoints", roots[0] as string)))
         : [["/", device ?? all[0]?.[0] ?? ""] as const];
+    const guessed = roots.length === 1 && !isInOrder ? await this.#pointsByKernelName(roots[0] as string) : [];
     const mounts = wanted
+      .filter(([point]) => point === "/" || !guessed.includes(posix.resolve(point)))
       .sort(([a], [b]) => a.length - b.length)
       .map(([point, name]) => commandLine(point === "/" ? "mount-ro" : "-mount-ro", name, point));
     const mounted = pairs(await this.#fish.run(...mounts, "mountpoints")).map(([, point]) => point);
@@ -97,12 +102,24 @@ export class GuestFiles {
     return { copy: `${copy}.tree`, lacks };
   }
 
+  /** Returns the mount points whose devices the guest's fstab names by their order. */
+  async #pointsByKernelName(root: string): Promise<readonly string[]> {
+    const lines = await this.#fish.run(commandLine("mount-ro", root, "/"), "-cat /etc/fstab", "umount-all");
+    return lines.flatMap((line) => {
+      const [, point] = /^\s*\/dev\/(?:(?:[hsv]|xv)d[a-z]|disk\/by-(?:id|path)\/)\S*\s+(\/\S*)/.exec(line) ?? [];
+      return point === undefined ? [] : posix.resolve(point.replaceAll("\\040", " "));
+    });
+  }
+
   /** Follows links as the guest would. */
   async #find(typed: string): Promise<GuestFile & { readonly path: string }> {
     const [path] = await this.#fish.run(commandLine("-realpath", typed));
     const point = this.#unmounted.find((each) => isBelow(path ?? typed, each));
     if (point !== undefined)
-      throw refusal(`the file system of ${point} is not in the backup, or cannot be read`, "Try --filesystem.");
+      throw refusal(
+        `the file system of ${point} is not in the backup, or cannot be identified or read`,
+        "Try --filesystem.",
+      );
     if (path === undefined) throw refusal(`the backup has no ${typed}`, "See `berth backup ls`, or use --at.");
     return { ...((await this.#describe([[posix.basename(typed), path]]))[0] as GuestFile), path };
   }

@@ -39,7 +39,8 @@ beforeAll(() => {
     mkdir /etc
     mkdir /home
     mkdir /lost
-    write /etc/fstab "/dev/sda1 / ext4 defaults 0 0\n/dev/vg/home /home xfs defaults 0 0\n/dev/sda3 /lost ext4 defaults 0 0\n"
+    mkdir /windows
+    write /etc/fstab "/dev/sda1 / ext4 defaults 0 0\n/dev/vg/home /home xfs defaults 0 0\n/dev/sda3 /lost ext4 defaults 0 0\n/dev/vdb1 /windows ntfs defaults 0 0\n"
     write /etc/hostname "the guest"
     mount /dev/vg/home /home
     mkdir /home/anna
@@ -55,12 +56,12 @@ beforeAll(() => {
   execFileSync("guestfish", { input: script, env: { ...process.env, LIBGUESTFS_BACKEND: "direct" } });
 });
 
-async function open(images: readonly string[], device?: string) {
+async function open(images: readonly string[], device?: string, isInOrder = true) {
   const directory = await mkdtemp(`${root}/own-`);
   await using opening = new AsyncDisposableStack();
   const fish = await Guestfish.start(images, directory, new AbortController().signal, () => {});
   const files = new GuestFiles(opening.use(fish), directory);
-  await files.mount(device);
+  await files.mount(device, isInOrder);
   const opened = opening.move();
   return Object.assign(files, { [Symbol.asyncDispose]: () => opened.disposeAsync() });
 }
@@ -85,6 +86,7 @@ test("a system's files are where it has mounted them, and no name or link leads 
   const { copy, lacks } = await files.copy("/");
   expect(lacks).toEqual([expect.stringContaining("1 of its entries"), expect.stringContaining("/lost cannot be read")]);
   expect(readFileSync(`${copy}/home/anna/budget.ods`, "utf8")).toBe("sums");
+  expect(readdirSync(`${copy}/windows`)).toEqual(["Users"]);
   expect(readlinkSync(`${copy}/home/anna/out`)).toBe(outside);
   expect([readdirSync(outside), existsSync(`${copy}/home/anna/disk`)]).toEqual([[], false]);
   expect([lstatSync(copy).mode & 0o7777, lstatSync(`${copy}/home/anna/tool`).mode & 0o7000]).toEqual([0o700, 0]);
@@ -99,4 +101,10 @@ test("a disk with one file system needs no system, and any other file system can
   expect(readFileSync((await files.copy("/Users/Résumé.txt")).copy, "utf8")).toBe("windows");
   await using named = await open([system, data], "/dev/vg/home");
   expect((await named.list("/")).map(({ name }) => name)).toEqual(["anna"]);
+});
+
+test("a file system that fstab names by its order is not guessed if that order is unknown", async () => {
+  await using files = await open([system, data], undefined, false);
+  await expect(files.list("/windows/Users")).rejects.toThrow("the file system of /windows is not in the backup");
+  expect((await files.list("/home")).map(({ name }) => name)).toEqual(["anna"]);
 });

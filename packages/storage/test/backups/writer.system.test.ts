@@ -1,4 +1,4 @@
-/** Compares the writer's images with what QEMU's own tools read from them. `QEMU_TOOLS` names the tools of another QEMU. */
+/** Compares the writer's images with what QEMU's own tools read from them. The suite debian13 runs it on QEMU 10. */
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, statSync, writeFileSync, writeSync } from "node:fs";
 import type { Backup } from "@berth/records/backups/catalog";
@@ -7,8 +7,7 @@ import { expect, test, vi } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { BackupDirectory, BackupImages, DamagedBase } from "../../src/backups/index.ts";
 
-const tool = (name: string) => (process.env.QEMU_TOOLS ? `${process.env.QEMU_TOOLS}/${name}` : name);
-const qemuImg = (...args: string[]) => execFileSync(tool("qemu-img"), args, { encoding: "utf8" });
+const qemuImg = (...args: string[]) => execFileSync("qemu-img", args, { encoding: "utf8" });
 const progress = { signal: new AbortController().signal, onProgress() {} };
 const [cluster, mebibyte] = [65_536, 2 ** 20];
 
@@ -26,7 +25,7 @@ class Disk {
   }
 
   io(...commands: readonly string[]): void {
-    execFileSync(tool("qemu-io"), ["-d", "unmap", ...commands.flatMap((each) => ["-c", each]), this.path]);
+    execFileSync("qemu-io", ["-d", "unmap", ...commands.flatMap((each) => ["-c", each]), this.path]);
   }
 
   forgetChanges(): void {
@@ -42,7 +41,7 @@ class Disk {
     mkdirSync(`${this.root}/u/${folder.name}`, { recursive: true });
     const [source, pid] = [{ socket: `${this.root}/nbd${this.#count}`, name: "" }, `${this.root}/pid${this.#count}`];
     const options = ["-rt", "-e", "12", "-B", "changed", "-k", source.socket, "--pid-file", pid];
-    const server = spawn(tool("qemu-nbd"), [...options, this.path]);
+    const server = spawn("qemu-nbd", [...options, this.path]);
     try {
       await vi.waitFor(() => expect(existsSync(pid)).toBe(true), { timeout: 20_000, interval: 5 });
       const bitmap =
@@ -194,8 +193,7 @@ test("qemu-img notices a flipped bit in the data, and the check of the tables on
   ]) {
     flip(path, at);
     const isData = at > cluster && at < tables;
-    if (isData)
-      expect(spawnSync(tool("qemu-img"), ["convert", "-O", "raw", path, `${disk.root}/out`]).status).not.toBe(0);
+    if (isData) expect(spawnSync("qemu-img", ["convert", "-O", "raw", path, `${disk.root}/out`]).status).not.toBe(0);
     expect(await disk.images(backup).findDamage(backup, progress, !isData)).toContain("does not match");
     flip(path, at);
   }

@@ -1,5 +1,6 @@
 /** Boots a backup in a transient domain, which can reach neither the network nor anything of the original. */
-import { chmod, chown, copyFile, mkdir, rm } from "node:fs/promises";
+
+import { chown, mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { childNamed, firmwareLocations, isolatedDefinition, sizeKib, type XmlElement } from "@berth/domain-xml";
@@ -8,6 +9,7 @@ import { TransientGuest, transientSocket } from "@berth/drivers/libvirt/transien
 import { formatBytes } from "@berth/model";
 import type { Backup } from "@berth/records/backups/catalog";
 import { reasonOf } from "@berth/runtime/agent-error";
+import { readBytesAsync } from "@berth/runtime/state/read-file";
 import { imageFiles } from "@berth/storage";
 import { BackupImages, serveImage } from "@berth/storage/backups";
 import * as z from "zod";
@@ -145,8 +147,8 @@ async function judge(
   const picture = await guest
     .screenshot(async (taken) => {
       await mkdir(dirname(path), { recursive: true });
-      await copyFile(taken, path);
-      await chmod(path, 0o600);
+      // A copy would keep QEMU's user as its owner.
+      await writeFile(path, await readBytesAsync(taken, "state"), { mode: 0o600 });
     })
     .then(
       () => `Its screen is in ${path} on ${self}`,
