@@ -55,7 +55,7 @@ test("after a snapshot, its merge and a migration, the increment is a scan, and 
 
 test("a disk that has shrunk and grown again is scanned", async () => {
   await backups.onHostOf("db", "for size in 128K 1M; do virsh blockresize db vdb $size; done");
-  expect(await backUp()).toBe("incremental, bitmap, scan, 7 5 6, 7 5 0");
+  expect(await backUp()).toBe("incremental, bitmap, audit, 7 5 6, 7 5 0");
   await write(6, 2);
   expect(await backUp()).toBe("incremental, bitmap, 7 5 6");
 });

@@ -57,7 +57,8 @@ export function expiredFolders(
     const newestMs = new Map(own.map(([newest]) => [newest?.owner, Math.min(nowMs, newest?.createdMs ?? 0)]));
     const isThinned = ({ isScheduled, level = levels.day, owner, createdMs }: Backup) =>
       isScheduled === true && (newestMs.get(owner) ?? 0) - createdMs > (thinnedMs[level] ?? Number.POSITIVE_INFINITY);
-    const monthly = new Set(own.flatMap(firstOfEachMonth));
+    const isIntact = (backup: Backup) => backups.problemOf(backup) === undefined;
+    const monthly = new Set(own.flatMap((each) => [each, each.filter(isIntact)].flatMap(firstOfEachMonth)));
     const staysForMonths = (backup: Backup) =>
       (retention.endsChains ? monthly.has(backup) : backup.parent === undefined) && !hasLaterMonths(backup);
     // A backup in doubt may be the last one of a deleted guest.

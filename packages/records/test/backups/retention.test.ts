@@ -26,6 +26,8 @@ describe("retention", () => {
       [3, 1].map(nameOf),
     );
     expect(expired(backups, 63, 3)).toEqual([1]);
+    const rotten = [backup(1, undefined, damaged), ...backups.slice(1)];
+    expect(expiredFolders(catalogOf(rotten), retention, timeOf(63)).map(({ name }) => name)).toEqual([nameOf(3)]);
   });
 
   test("thins a backup only once its time has passed", () => {

@@ -132,14 +132,14 @@ test("threads write the same image, and an increment reads and stores only what 
   expect(scanned.files["vda.blocks"]?.bytes).toBe(0);
 });
 
-test("a trusted bitmap that lacks a write to the last data is audited", async () => {
+test("a trusted bitmap that lacks a write is audited if the last data is gone too", async () => {
   const disk = new Disk(64 * mebibyte);
   disk.io("write -P 1 0 8M");
   const full = await disk.backUp();
-  disk.io("write -P 2 7M 1M");
+  disk.io("write -P 2 1M 64K", "write -z 7M 1M");
   disk.forgetChanges();
   const backup = await disk.backUp([full], [], true);
-  expect([backup.method, backup.missed]).toEqual(["audit", 16]);
+  expect([backup.method, backup.missed]).toEqual(["audit", 17]);
   await disk.expectSaved(backup);
 });
 
@@ -156,8 +156,8 @@ test("an audit counts the writes that the bitmap lacks, and its own backup has t
 });
 
 test.each([
-  ["a cut below the last data", "scan", 3, []],
-  ["a cut, after which the end is written again", "scan", 3, ["write -P 5 1020M 4M"]],
+  ["a cut below the last data", "audit", 3, []],
+  ["a cut, after which the end is written again", "audit", 3, ["write -P 5 1020M 4M"]],
   ["no cut", undefined, 2048, ["write -P 5 1020M 4M"]],
 ])("a trusted bitmap after %s leads to the method %s", async (_, method, mib, later) => {
   const disk = new Disk(2048 * mebibyte);
@@ -167,7 +167,7 @@ test.each([
   const chain = [await disk.backUp([full], [], true), full];
   disk.io(`truncate ${mib * mebibyte}`, "truncate 2G", ...later);
   const backup = await disk.backUp(chain, [], true);
-  expect(backup.method).toBe(method);
+  expect([backup.method, backup.missed]).toEqual([method, 0]);
   await disk.expectSaved(backup);
 });
 

@@ -4,7 +4,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { BlockListReader, type ListFile } from "./block-list.ts";
 import { type Batch, batchClustersMax } from "./cluster-reader.ts";
 import { clusterBytes, clustersIn, digestBytes, windowBytes, windowClusters } from "./clusters.ts";
-import { type CutVerdict, checkForCut } from "./cut-check.ts";
+import { isEndIntact } from "./cut-check.ts";
 import { allocationContext, type Extent, extentFlags, type NbdAddress, NbdClient } from "./nbd-client.ts";
 
 export interface CopySources {
@@ -31,11 +31,11 @@ export class CopyPlan implements Disposable {
   readonly #disk: NbdClient;
   readonly #map: NbdClient | undefined;
 
-  /** Unless it is `same` or undefined, a trusted bitmap has turned out to be incomplete, and the disk is scanned. */
-  readonly verdict: CutVerdict;
+  /** If false, a trusted bitmap has turned out to be incomplete, and is audited. Undefined if nothing was compared. */
+  readonly isEndIntact: boolean | undefined;
 
-  private constructor(sources: CopySources, disk: NbdClient, map: NbdClient | undefined, verdict: CutVerdict) {
-    [this.#sources, this.#disk, this.#map, this.verdict] = [sources, disk, map, verdict];
+  private constructor(sources: CopySources, disk: NbdClient, map: NbdClient | undefined, isIntact?: boolean) {
+    [this.#sources, this.#disk, this.#map, this.isEndIntact] = [sources, disk, map, isIntact];
   }
 
   static async open(sources: CopySources): Promise<CopyPlan> {
@@ -45,10 +45,10 @@ export class CopyPlan implements Disposable {
     const map = opened.use(bitmap && (await NbdClient.open(bitmap, bitmap.context)));
     if (map !== undefined && map.bytes !== disk.bytes)
       throw new AgentError("OPERATION_FAILED", "the bitmap has another size than the disk");
-    const verdict =
-      map && bitmap?.isTrusted ? await checkForCut(source, map, [...sources.since, ...sources.base]) : undefined;
+    const isIntact =
+      map && bitmap?.isTrusted ? await isEndIntact(source, map, [...sources.since, ...sources.base]) : undefined;
     opened.move();
-    return new CopyPlan(sources, disk, map, verdict);
+    return new CopyPlan(sources, disk, map, isIntact);
   }
 
   get diskBytes(): number {
@@ -56,7 +56,7 @@ export class CopyPlan implements Disposable {
   }
 
   batches(): AsyncGenerator<PlannedBatch> {
-    const isTrusted = this.#sources.bitmap?.isTrusted && (this.verdict ?? "same") === "same";
+    const isTrusted = this.#sources.bitmap?.isTrusted && this.isEndIntact !== false;
     return isTrusted ? this.#changed(this.#map as NbdClient) : this.#scan();
   }
 
@@ -83,8 +83,7 @@ export class CopyPlan implements Disposable {
 
   async *#scan(): AsyncGenerator<PlannedBatch> {
     const allocated = await Ranges.of(this.#disk.extents(), hasData);
-    // A cut says nothing against the earlier backups.
-    const dirty = this.#map && this.verdict !== "cut" ? await Ranges.of(this.#map.extents(), isDirty) : undefined;
+    const dirty = this.#map && (await Ranges.of(this.#map.extents(), isDirty));
     const base = this.#sources.base.map((file) => new BlockListReader(file)).toReversed();
     const since = dirty ? this.#sources.since.map((file) => new BlockListReader(file)).toReversed() : [];
     const all = [allocated, ...base, ...since];

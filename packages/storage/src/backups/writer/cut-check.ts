@@ -8,18 +8,17 @@ import { ClusterReader } from "./cluster-reader.ts";
 import { clusterBytes, digestBytes, windowBytes, windowClusters } from "./clusters.ts";
 import { extentFlags, type NbdAddress, type NbdClient } from "./nbd-client.ts";
 
-/** `cut`: that cluster is now empty. `missed`: it has other data. Undefined if there is no such cluster. */
-export type CutVerdict = "same" | "cut" | "missed" | undefined;
+export const hasData = (digest: Uint8Array) => digest.some((byte) => byte !== 0);
 
-const hasData = (digest: Uint8Array) => digest.some((byte) => byte !== 0);
-
-/** @param lists those of the last backup and its bases, newest first */
-export async function checkForCut(source: NbdAddress, map: NbdClient, lists: readonly ListFile[]): Promise<CutVerdict> {
+/**
+ * Undefined if there is no such cluster.
+ * @param lists those of the last backup and its bases, newest first
+ */
+export async function isEndIntact(source: NbdAddress, map: NbdClient, lists: readonly ListFile[]) {
   const witness = await lastCleanCluster(map, lists);
   if (witness === undefined) return undefined;
   using reader = await ClusterReader.open(source);
-  const { clusters, digests } = await reader.read({ ...witness, count: 1, isZero: false });
-  return clusters.length === 0 ? "same" : hasData(digests) ? "missed" : "cut";
+  return (await reader.read({ ...witness, count: 1, isZero: false })).clusters.length === 0;
 }
 
 async function lastCleanCluster(map: NbdClient, files: readonly ListFile[]) {
