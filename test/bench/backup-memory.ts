@@ -15,7 +15,12 @@ export async function benchBackupMemory(size: Size): Promise<readonly Target[]> 
   const peaksOf = async (guest: string) => {
     const costs: Cost[] = [await bench.backUp(guest)];
     for (const line of [`stop ${guest} --yes`, `start ${guest}`]) await bench.site.berth(line);
-    costs.push(await bench.backUp(guest), await bench.berth(`restore ${guest} --yes`));
+    costs.push(await bench.backUp(guest));
+    await bench.site.berth(`stop ${guest} --yes`);
+    // The machine then needs no room for two copies.
+    await bench.sh(`rm ${bench.site.fleet.storage}/${guest}-0.qcow2`);
+    costs.push(await bench.berth(`restore ${guest} --yes`));
+    await bench.site.berth(`start ${guest}`);
     return processes.map((name) => Math.max(...costs.map(({ memoryMib }) => memoryMib.get(name) ?? 0)));
   };
   const [small, large] = [await peaksOf("small"), await peaksOf("large")];
