@@ -53,13 +53,6 @@ test("after a snapshot, its merge and a migration, the increment is a scan, and 
   expect(await backUp()).toBe("incremental, bitmap, 7 5 6");
 });
 
-test("a disk that has shrunk and grown again is scanned", async () => {
-  await backups.onHostOf("db", "for size in 128K 1M; do virsh blockresize db vdb $size; done");
-  expect(await backUp()).toBe("incremental, bitmap, audit, 7 5 6, 7 5 0");
-  await write(6, 2);
-  expect(await backUp()).toBe("incremental, bitmap, 7 5 6");
-});
-
 test("a stopped guest is not read until one of its files changes", async () => {
   await backups.berth("stop db --yes");
   expect(await backUp()).toBe("incremental, scan, 7 5 6");
@@ -113,4 +106,14 @@ test("a guest gets a period of its own", async () => {
   const at = new Date(Date.now() + 65_000 + 6 * 3_600_000).toTimeString().slice(0, 5);
   await backups.berth(`backup setup ${directory} --at ${at}`);
   await expect.poll(async () => (await backups.list("db")).length, soon).toBe(2);
+});
+
+test("a disk that has shrunk and grown again is read whole", async () => {
+  const disk = `<disk type='file'><driver type='raw'/><source file='${nasPath}/cut.raw'/><target dev='vda'/></disk>`;
+  await backups.site.sh("truncate -s 1M cut.raw; qemu-io -f raw -c 'write -P 1 0 1M' cut.raw");
+  await backups.adopt("cut", disk);
+  await backups.berth("backup create cut");
+  await backups.onHostOf("cut", "for size in 128K 1M; do virsh blockresize cut vda $size; done");
+  await backups.berth("backup create cut");
+  expect(await backups.blocksIn(`${(await backups.list("cut")).at(-1)?.path}/vda.qcow2`)).toBe("1 1 0");
 });

@@ -95,7 +95,10 @@ export async function setUpBackups(path: string, options: SetupOptions, session:
     throw error;
   });
   undo.move();
-  const months = plan.keepMonths > 0 ? `, and each month's first for ${plan.keepMonths} months` : "";
+  const months =
+    plan.keepMonths > 0
+      ? `, and the first of a month until ${formatCount(plan.keepMonths, "later month")} ${plan.keepMonths === 1 ? "has" : "have"} begun`
+      : "";
   session.note(
     `Every guest is backed up to ${directory} daily at ${plan.at}. Backups stay for ${formatCount(plan.keepDays, "day")}${months}.`,
   );

@@ -140,6 +140,9 @@ async function runWriter<Result>(request: WriterRequest, { signal, onProgress }:
     onOutput,
   }).catch((error: unknown) => {
     if (!(error instanceof ToolError)) throw error;
+    // systemd ends its scope when the host shuts down.
+    if (error.summary.endsWith("SIGTERM"))
+      throw new AgentError("OPERATION_FAILED", `the backup's ${request.kind} was interrupted`);
     const output = error.exit === 1 ? error.output : "";
     throw new ToolError(`the backup's ${request.kind} has failed`, error.exit, output || error.summary);
   });

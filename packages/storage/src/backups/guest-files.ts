@@ -1,5 +1,5 @@
 /** Lists and copies the files in a backup. Their names and contents are the guest's, so nothing here trusts them. */
-import { chmod, mkdir, utimes } from "node:fs/promises";
+import { chmod, mkdir, utimes, writeFile } from "node:fs/promises";
 import { posix } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
 import { readBytesAsync } from "@berth/runtime/state/read-file";
@@ -22,6 +22,18 @@ const refusal = (message: string, remedy: string) => new AgentError("REFUSED", m
 /** Reads lines such as `/home: /dev/sda2`. */
 const pairs = (lines: readonly string[]) =>
   lines.map((line) => [line.slice(0, line.lastIndexOf(": ")), line.slice(line.lastIndexOf(": ") + 2)] as const);
+
+const namedByOrder = /^\/dev\/(?:(?:[hsv]|xv)d[a-z]|disk\/by-(?:id|path)\/)/;
+
+/** Returns the entries that put files somewhere at each boot. */
+function fstabEntries(lines: readonly string[]) {
+  return lines.flatMap((line) => {
+    const [source = "#", point = "", type = "", options = ""] = line.trim().split(/\s+/);
+    const hasNoFiles = /^(?:swap|proc|sysfs|devpts)$/.test(type) || options.split(",").includes("noauto");
+    if (source.startsWith("#") || !point.startsWith("/") || hasNoFiles) return [];
+    return { source, point: posix.resolve(point.replaceAll("\\040", " ")) };
+  });
+}
 
 export class GuestFiles {
   readonly #fish: Guestfish;
@@ -56,13 +68,17 @@ export class GuestFiles {
       roots.length === 1
         ? pairs(await this.#fish.run(commandLine("inspect-get-mountpoints", roots[0] as string)))
         : [["/", device ?? all[0]?.[0] ?? ""] as const];
-    const guessed = roots.length === 1 && !isInOrder ? await this.#pointsByKernelName(roots[0] as string) : [];
+    await this.#fish.run(commandLine("mount-ro", wanted.find(([point]) => point === "/")?.[1] ?? "", "/"));
+    // The inspection drops bind mounts, shares, and devices that the backup lacks.
+    const stated = roots.length === 1 ? fstabEntries(await this.#fish.run("-cat /etc/fstab")) : [];
+    const guessed = stated.flatMap(({ source, point }) => (!isInOrder && namedByOrder.test(source) ? point : []));
     const mounts = wanted
-      .filter(([point]) => point === "/" || !guessed.includes(posix.resolve(point)))
+      .filter(([point]) => point !== "/" && !guessed.includes(posix.resolve(point)))
       .sort(([a], [b]) => a.length - b.length)
-      .map(([point, name]) => commandLine(point === "/" ? "mount-ro" : "-mount-ro", name, point));
+      .map(([point, name]) => commandLine("-mount-ro", name, point));
     const mounted = pairs(await this.#fish.run(...mounts, "mountpoints")).map(([, point]) => point);
-    this.#unmounted = wanted.map(([point]) => posix.resolve(point)).filter((point) => !mounted.includes(point));
+    const points = [...wanted.map(([point]) => posix.resolve(point)), ...stated.map(({ point }) => point)];
+    this.#unmounted = [...new Set(points)].filter((point) => !mounted.includes(point));
   }
 
   async list(path: string): Promise<readonly GuestFile[]> {
@@ -88,27 +104,21 @@ export class GuestFiles {
     }
     await mkdir(`${copy}.tree`);
     // In an empty directory, GNU tar writes nowhere else: it refuses `..`, and creates links that lead out of it last.
-    const extract = "tar -x --no-same-owner --no-same-permissions --warning=no-timestamp -C copy.tree";
+    const extract =
+      "tar -x --no-same-owner --no-same-permissions --warning=no-timestamp --anchored --no-wildcards -X hidden -C copy.tree";
+    // The guest does not see the files that lie beneath a mount point.
+    const hidden = this.#unmounted.filter((point) => isBelow(point, file.path));
+    const patterns = hidden.map((point) => `./${posix.relative(file.path, point)}\n`);
+    await writeFile(`${this.#directory}/hidden`, patterns.join(""));
     await this.#fish.run(`${commandLine("tar-out", file.path, "-")} | ${extract}`);
     const find = ["find", `${copy}.tree`, "-type", "b,c,p,s", "-printf", ".", "-delete"] as const;
     const special = (await runTool(find, { timeoutMs: copyTimeoutMs })).length;
     await chmod(`${copy}.tree`, 0o700);
     const lacks = [
       ...(special > 0 ? [`${special} of its entries are devices or pipes, and are left out.`] : []),
-      ...this.#unmounted.flatMap((point) =>
-        isBelow(point, file.path) ? `The file system of ${point} cannot be read, and is left out.` : [],
-      ),
+      ...hidden.map((point) => `The file system of ${point} cannot be read, and is left out.`),
     ];
     return { copy: `${copy}.tree`, lacks };
-  }
-
-  /** Returns the mount points whose devices the guest's fstab names by their order. */
-  async #pointsByKernelName(root: string): Promise<readonly string[]> {
-    const lines = await this.#fish.run(commandLine("mount-ro", root, "/"), "-cat /etc/fstab", "umount-all");
-    return lines.flatMap((line) => {
-      const [, point] = /^\s*\/dev\/(?:(?:[hsv]|xv)d[a-z]|disk\/by-(?:id|path)\/)\S*\s+(\/\S*)/.exec(line) ?? [];
-      return point === undefined ? [] : posix.resolve(point.replaceAll("\\040", " "));
-    });
   }
 
   /** Follows links as the guest would. */
@@ -118,7 +128,7 @@ export class GuestFiles {
     if (point !== undefined)
       throw refusal(
         `the file system of ${point} is not in the backup, or cannot be identified or read`,
-        "Try --filesystem.",
+        "Try --filesystem, or for a bind mount the path of its source.",
       );
     if (path === undefined) throw refusal(`the backup has no ${typed}`, "See `berth backup ls`, or use --at.");
     return { ...((await this.#describe([[posix.basename(typed), path]]))[0] as GuestFile), path };

@@ -40,7 +40,9 @@ beforeAll(() => {
     mkdir /home
     mkdir /lost
     mkdir /windows
-    write /etc/fstab "/dev/sda1 / ext4 defaults 0 0\n/dev/vg/home /home xfs defaults 0 0\n/dev/sda3 /lost ext4 defaults 0 0\n/dev/vdb1 /windows ntfs defaults 0 0\n"
+    write /etc/fstab "/dev/sda1 / ext4 defaults 0 0\n/dev/vg/home /home xfs defaults 0 0\n/dev/sda3 /lost ext4 defaults 0 0\n/dev/vdb1 /windows ntfs defaults 0 0\n/home/anna /bound none bind 0 0\n"
+    mkdir /bound
+    write /bound/budget.ods "stale"
     write /etc/hostname "the guest"
     mount /dev/vg/home /home
     mkdir /home/anna
@@ -84,7 +86,13 @@ test("a system's files are where it has mounted them, and no name or link leads 
   expect(listed[1]).toMatchObject({ bytes: 4, modifiedMs: 1_700_000_000_000 });
   expect(readFileSync((await files.copy("/home/anna/name")).copy, "utf8")).toBe("the guest");
   const { copy, lacks } = await files.copy("/");
-  expect(lacks).toEqual([expect.stringContaining("1 of its entries"), expect.stringContaining("/lost cannot be read")]);
+  expect(lacks).toEqual([
+    expect.stringContaining("1 of its entries"),
+    expect.stringContaining("/lost cannot be read"),
+    expect.stringContaining("/bound cannot be read"),
+  ]);
+  expect(existsSync(`${copy}/bound`)).toBe(false);
+  await expect(files.copy("/bound/budget.ods")).rejects.toThrow("the file system of /bound");
   expect(readFileSync(`${copy}/home/anna/budget.ods`, "utf8")).toBe("sums");
   expect(readdirSync(`${copy}/windows`)).toEqual(["Users"]);
   expect(readlinkSync(`${copy}/home/anna/out`)).toBe(outside);

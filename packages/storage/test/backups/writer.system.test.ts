@@ -167,7 +167,7 @@ test.each([
   const chain = [await disk.backUp([full], [], true), full];
   disk.io(`truncate ${mib * mebibyte}`, "truncate 2G", ...later);
   const backup = await disk.backUp(chain, [], true);
-  expect([backup.method, backup.missed]).toEqual([method, 0]);
+  expect(backup.method).toBe(method);
   await disk.expectSaved(backup);
 });
 

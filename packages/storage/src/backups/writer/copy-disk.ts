@@ -6,7 +6,6 @@ import { DamagedFile, entryBytes } from "./block-list.ts";
 import type { ReadBatch } from "./cluster-reader.ts";
 import { clusterBytes, digestBytes } from "./clusters.ts";
 import { CopyPlan, type CopySources, type PlannedBatch } from "./copy-plan.ts";
-import { hasData } from "./cut-check.ts";
 import { OutputFile } from "./output-file.ts";
 import { type ImageDigests, Qcow2File } from "./qcow2-file.ts";
 import { ReaderPool } from "./reader-pool.ts";
@@ -28,7 +27,7 @@ export interface CopyResult {
   readonly image: ImageDigests;
   readonly list: { readonly bytes: number; readonly sha256: string };
   readonly readBytes: number;
-  /** The clusters that differ from the last backup, although the bitmap does not name them. None after a mere cut. */
+  /** The clusters that differ from the last backup, although the bitmap does not name them. */
   readonly missed: number;
   /** Set if the disk was scanned although its bitmap was trusted. */
   readonly method?: "audit";
@@ -50,7 +49,7 @@ export async function copyDisk(
   const [image, list] = [new Qcow2File(request.image, diskBytes), new OutputFile(request.list)];
   const pending: (readonly [PlannedBatch, Promise<ReadBatch>])[] = [];
   let readBytes = plan?.isEndIntact === undefined ? 0 : clusterBytes;
-  const audit = new Audit();
+  let missed = 0;
   const storeNext = async () => {
     const [batch, reading] = pending.shift() as (typeof pending)[number];
     const read = await reading;
@@ -59,7 +58,7 @@ export async function copyDisk(
       list.append(entriesOf(batch, read));
     }
     readBytes += batch.isZero ? 0 : batch.count * clusterBytes;
-    audit.add(batch, read);
+    missed += missedIn(batch, read);
     onProgress((batch.first * clusterBytes) / diskBytes);
   };
   for await (const batch of plan?.batches() ?? []) {
@@ -71,7 +70,7 @@ export async function copyDisk(
   }
   while (pending.length > 0) await storeNext();
   const listed = { bytes: list.end, sha256: await list.finish() };
-  const result = { image: await image.finish(request.backing), list: listed, readBytes, missed: audit.missed };
+  const result = { image: await image.finish(request.backing), list: listed, readBytes, missed };
   return plan?.isEndIntact === false ? { ...result, method: "audit" } : result;
 }
 
@@ -85,23 +84,8 @@ function entriesOf({ first }: PlannedBatch, { clusters, digests }: ReadBatch): B
   return entries;
 }
 
-class Audit {
-  #differing = 0;
-  /** After a cut, no data remains outside the bitmap from the first difference on. */
-  #isCut = true;
-
-  get missed(): number {
-    return this.#isCut ? 0 : this.#differing;
-  }
-
-  add({ audit }: PlannedBatch, { digests }: ReadBatch): void {
-    if (audit === undefined) return;
-    const digestAt = (all: Uint8Array, index: number) => all.subarray(index * digestBytes, (index + 1) * digestBytes);
-    for (const [index, isDirty] of audit.dirty.entries()) {
-      if (isDirty) continue;
-      const digest = digestAt(digests, index);
-      if (Buffer.compare(digest, digestAt(audit.last, index)) !== 0) this.#differing += 1;
-      if (this.#differing > 0 && hasData(digest)) this.#isCut = false;
-    }
-  }
+function missedIn({ audit }: PlannedBatch, { digests }: ReadBatch): number {
+  const digestAt = (all: Uint8Array, index: number) => all.subarray(index * digestBytes, (index + 1) * digestBytes);
+  const differs = (index: number) => Buffer.compare(digestAt(digests, index), digestAt(audit?.last ?? digests, index));
+  return audit?.dirty.reduce((count, isDirty, index) => count + Number(!isDirty && differs(index) !== 0), 0) ?? 0;
 }

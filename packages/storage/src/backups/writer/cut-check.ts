@@ -8,7 +8,7 @@ import { ClusterReader } from "./cluster-reader.ts";
 import { clusterBytes, digestBytes, windowBytes, windowClusters } from "./clusters.ts";
 import { extentFlags, type NbdAddress, type NbdClient } from "./nbd-client.ts";
 
-export const hasData = (digest: Uint8Array) => digest.some((byte) => byte !== 0);
+const hasData = (digest: Uint8Array) => digest.some((byte) => byte !== 0);
 
 /**
  * Undefined if there is no such cluster.
