@@ -1,4 +1,4 @@
-/** `npm run bench -- --case backup-memory`: no process may grow with a disk's data, or with the number of backups. */
+/** No process may grow with a disk's data (`--case backup-memory`), or with the number of backups (`backup-count`). */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { until } from "../support/until.ts";
 import { BackupBench, type Cost, patienceMs } from "./backup-site.ts";
@@ -20,21 +20,27 @@ export async function benchBackupMemory(size: Size): Promise<readonly Target[]> 
     // The machine then needs no room for two copies.
     await bench.sh(`rm ${bench.site.fleet.storage}/${guest}-0.qcow2`);
     costs.push(await bench.berth(`restore ${guest} --yes`));
-    await bench.site.berth(`start ${guest}`);
     return processes.map((name) => Math.max(...costs.map(({ memoryMib }) => memoryMib.get(name) ?? 0)));
   };
   const [small, large] = [await peaksOf("small"), await peaksOf("large")];
+  const rows = processes.map((name, at) => [name, ...[small, large].map((peaks) => (peaks[at] ?? 0).toFixed(1))]);
+  process.stdout.write(markdown(["Peak MiB", `${smallMib} MiB`, `${largeMib} MiB`], rows));
+  return [];
+}
+
+export async function benchBackupCount(size: Size): Promise<readonly Target[]> {
+  await using bench = await BackupBench.start({ small: [32, 32] });
+  await bench.backUp("small");
   const without = await afterRestart(bench, () => true);
   const [guests, days] = [bySize(size, 3, 50, 200), bySize(size, 5, 365, 365)];
   await bench.site.berth(`backup setup ${directoryOf(bench).inside} --keep-days 400`, bench.site.signer);
   addBackups(directoryOf(bench).outside, guests, days);
   const all = await afterRestart(bench, (count) => count >= guests);
   const rows = [
-    ...processes.map((name, index) => [`${name}, MiB`, small[index], large[index]] as const),
-    ["agent, MiB, without and with the other backups", without.mib, all.mib] as const,
-    ["CPU seconds of an increment, the same", without.cpuSeconds, all.cpuSeconds] as const,
+    ["The agent's peak, MiB", without.mib, all.mib] as const,
+    ["CPU seconds of an increment", without.cpuSeconds, all.cpuSeconds] as const,
   ].map(([what, ...values]) => [what, ...values.map((value = 0) => value.toFixed(1))]);
-  process.stdout.write(markdown(["Peak", `${smallMib} MiB`, `${largeMib} MiB`], rows));
+  process.stdout.write(markdown(["", "Without other backups", "With them"], rows));
   return [
     {
       what: `an agent's memory with ${days} backups of ${guests} guests`,

@@ -6,7 +6,7 @@ import { parseArgs } from "node:util";
 import { buildBundle } from "../../packages/cli/build/bundle.ts";
 import { exitOnHelp } from "../repo/script-help.ts";
 import { benchAvailability } from "./availability.ts";
-import { benchBackupMemory } from "./backup-memory.ts";
+import { benchBackupCount, benchBackupMemory } from "./backup-memory.ts";
 import { benchBackups } from "./backups.ts";
 import { benchBaseline } from "./baseline.ts";
 import { benchChecks } from "./checks.ts";
@@ -76,6 +76,7 @@ if (
 if (
   [
     "availability",
+    "backup-count",
     "backup-memory",
     "backups",
     "baseline",
@@ -126,8 +127,11 @@ try {
   }
   if (values.only === "availability" && !(await benchAvailability(values.rows, values["on-isolated"], values.networks)))
     process.exitCode = 1;
-  if (values.only === "backups" || values.only === "backup-memory") {
-    targets.push(...(await (values.only === "backups" ? benchBackups : benchBackupMemory)(size)));
+  const ofBackups = { backups: benchBackups, "backup-count": benchBackupCount, "backup-memory": benchBackupMemory }[
+    values.only
+  ];
+  if (ofBackups !== undefined) {
+    targets.push(...(await ofBackups(size)));
     process.stdout.write(`${renderTargets(targets)}\n${machine}\n`);
   }
   if (values.only === "baseline") targets.push(...(await benchBaseline(values.checkout, rounds ?? runs)));

@@ -159,6 +159,7 @@ const task = z.discriminatedUnion("kind", [
     of: guest.optional(),
     root: path.optional(),
     isDue: z.boolean().optional(),
+    uuid: z.guid().optional(),
   }),
   /** With `ifLost`, only a guest whose disks are proven lost gets new ones. The UUID of a copy is `id`. */
   z.object({

@@ -101,9 +101,15 @@ export class BackupDirectory {
     return new Map(lines.map((line) => line.split(" ") as [string, string]));
   }
 
-  /** Returns the UUIDs with a manifest that may be of a guest of this name. */
-  async uuidsMentioning(guest: string): Promise<readonly string[]> {
-    const script = `for each in *-*-*-*-*; do ! grep -qsF -- "$1" "$each"/*/manifest.json || echo "$each"; done`;
+  /**
+   * Returns the UUIDs with a manifest that may be of a guest of this name.
+   * @param onlyEnds reads only the first and the last manifest of each, and so misses a name that it had in between
+   */
+  async uuidsMentioning(guest: string, onlyEnds: boolean): Promise<readonly string[]> {
+    const ends = String.raw`for path; do [ ! -e "$path/manifest.json" ] || { echo "$path"; break; }; done
+      for path in $(printf '%s\n' "$@" | tac); do [ ! -e "$path/manifest.json" ] || { echo "$path"; break; }; done`;
+    const script = `name=$1; for each in *-*-*-*-*; do set -- "$each"/*Z-*; ${onlyEnds ? ends : `printf '%s\\n' "$@"`}; done |
+      sed 's|$|/manifest.json|' | { xargs -r -d '\\n' grep -lsF -- "$name" || true; } | cut -d / -f 1 | uniq`;
     return (await this.#readAll(script, [JSON.stringify(guest)])).match(/^[\da-f-]{36}$/gim) ?? [];
   }
 

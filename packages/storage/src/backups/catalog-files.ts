@@ -80,8 +80,10 @@ export function parseCatalog(uuid: string, output: string): Catalog {
   const backups: Backup[] = [];
   const unreadable: Catalog["unreadable"][number][] = [];
   const unfinished: Catalog["unfinished"][number][] = [];
-  for (const [name, seconds] of times) {
-    if (!folderName.test(name)) continue;
+  for (const [slice, seconds] of times) {
+    if (!folderName.test(slice)) continue;
+    // A slice would keep the whole output in memory for as long as anything has the name.
+    const name = structuredClone(slice);
     const manifest = read(`${name}/manifest.json`, manifestSchema);
     if (manifest?.uuid === uuid) {
       const [check, owner] = [read(`${name}/check.json`, checkSchema), manifest.guestId ?? owners?.[name]];

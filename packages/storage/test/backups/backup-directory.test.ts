@@ -1,4 +1,4 @@
-import { readdirSync } from "node:fs";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { BackupDirectory, type FolderProof } from "@berth/storage/backups";
 import { expect, test } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
@@ -32,4 +32,19 @@ test("for a set-up without an id, a local folder counts only once another machin
     verdicts.push(await isUsable(directory.path, { besides: "h1" }));
   }
   expect(verdicts).toEqual([false, false, true]);
+});
+
+test("a name is found in a folder's first and last manifest, or in a whole search in any", async () => {
+  const directory = new BackupDirectory(`${testDirectory()}/fleet`, () => ({ setUp: "one" }));
+  await directory.prepare("one");
+  const find = (guest: string, onlyEnds = true) => directory.uuidsMentioning(guest, onlyEnds);
+  expect([await find("app"), await find("app", false)]).toEqual([[], []]);
+  const uuid = "6ba7b810-9dad-41d1-80b4-00c04fd430c8";
+  for (const [day, guest] of [undefined, "app", "crm", "-e $1 *", undefined].entries()) {
+    const folder = `${directory.path}/${uuid}/2027010${day + 1}T020000Z-00000000`;
+    mkdirSync(folder, { recursive: true });
+    if (guest !== undefined) writeFileSync(`${folder}/manifest.json`, JSON.stringify({ guest }));
+  }
+  const found = [await find("app"), await find("-e $1 *"), await find("crm"), await find("crm", false)];
+  expect(found).toEqual([[uuid], [uuid], [], [uuid]]);
 });

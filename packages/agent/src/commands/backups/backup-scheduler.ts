@@ -213,7 +213,7 @@ export class BackupScheduler implements Service {
     return due.flatMap(([uuid, { name }]): GuestCommand[] => {
       const promise = promises.get(uuid);
       const isOwn = promise === undefined ? isKeeper : own.includes(promise);
-      return isOwn ? [{ kind: "verify-backups", guest: name, due: true }] : [];
+      return isOwn ? [{ kind: "verify-backups", guest: name, uuid, due: true }] : [];
     });
   }
 

@@ -182,7 +182,8 @@ export class BackupStore {
   /** Reads the folders of all guests that have or have had a name. */
   async catalogOf(guest: GuestId, directory = this.directory()): Promise<Catalog> {
     const known = [this.guest(guest)?.identity, ...this.#deps.startCheck.guestsNamed(guest)];
-    const uuids = new Set([...known.flatMap((each) => each?.uuid ?? []), ...(await directory.uuidsMentioning(guest))]);
+    const likely = [...known.flatMap((each) => each?.uuid ?? []), ...(await directory.uuidsMentioning(guest, true))];
+    const uuids = new Set(likely.length > 0 ? likely : await directory.uuidsMentioning(guest, false));
     const all: Catalog[] = [];
     for (const uuid of uuids) all.push(await this.catalog(uuid, directory));
     return {

@@ -46,6 +46,10 @@ export const verifyBackups = commandRow({
     kind: z.literal("verify-backups"),
     guest: name.optional(),
     due: z.boolean().optional().describe("Only the backups that are new, or were last verified a week ago."),
+    uuid: z
+      .guid()
+      .optional()
+      .describe("Only the backups in this folder, so that no other one is searched for the guest."),
     ...sourceFields,
   }),
   summary: "Compares the backups of a guest, or of all, with their digests. It fails if any is damaged.",
@@ -53,13 +57,14 @@ export const verifyBackups = commandRow({
   text: ({ guest }) => `backup verify${guest === undefined ? "" : ` ${guest}`}`,
   guests: ({ guest = "" }) => [`verification/${guest}`],
   steps: () => ["verify-backups"],
-  async plan({ guest: of, due: isDue, from, key }, { fleet }) {
+  async plan({ guest: of, due: isDue, uuid, from, key }, { fleet }) {
     const { path } = (await requireBackups(fleet)).directory(from, key);
     const { self } = await fleet.snapshot();
     const { plan, step } = await planTask(new RemoteGuest(of ?? "backups", self, fleet), {
       kind: "verify-backups",
       of,
       isDue,
+      uuid,
       ...((from ?? key) !== undefined && { root: path }),
     });
     return { host: self, sentences: plan.sentences, steps: [step] };

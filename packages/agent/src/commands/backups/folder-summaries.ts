@@ -67,8 +67,7 @@ export class FolderSummaries {
 
   async read(uuid: string, stamp?: string): Promise<Catalog> {
     const catalog = await this.#store.catalog(uuid);
-    // A copy holds no slice of the folder's whole text.
-    this.#folders.set(uuid, structuredClone(summaryOf(catalog, stamp)));
+    this.#folders.set(uuid, summaryOf(catalog, stamp));
     return catalog;
   }
 }

@@ -14,13 +14,10 @@ import {
 
 export async function verifyBackups(
   deps: TaskDependencies,
-  { of, root, isDue }: TaskOf<"verify-backups">,
+  { of, root, isDue, uuid: folder }: TaskOf<"verify-backups">,
 ): Promise<PlannedTask> {
   const directory = root === undefined ? deps.backups.directory() : new BackupDirectory(root);
-  const named =
-    of === undefined ? [] : backupsNamed(await deps.backups.catalogOf(of, directory), deps.backups.choice(of));
-  if (of !== undefined && named.length === 0) throw refusal(`${of} has no backup`);
-  const uuids = of === undefined ? [...(await directory.stamps()).keys()] : [...new Set(named.map(({ uuid }) => uuid))];
+  const uuids = folder === undefined ? await foldersOf(of, directory, deps) : [folder];
   let count = 0;
   return {
     sentences: [`${deps.home.self} reads the backups ${of === undefined ? "" : `of ${of} `}in ${directory.path}.`],
@@ -43,6 +40,13 @@ export async function verifyBackups(
     },
     results: () => [`No damage was found in ${formatCount(count, "backup")}.`],
   };
+}
+
+async function foldersOf(guest: string | undefined, directory: BackupDirectory, { backups }: TaskDependencies) {
+  if (guest === undefined) return [...(await directory.stamps()).keys()];
+  const named = backupsNamed(await backups.catalogOf(guest, directory), backups.choice(guest));
+  if (named.length === 0) throw refusal(`${guest} has no backup`);
+  return [...new Set(named.map(({ uuid }) => uuid))];
 }
 
 async function verifyFolder(
