@@ -11,6 +11,7 @@
 socket_group: berth
 # Members of this group have read-only access.
 # observer_group: adm
+# operator_group: helpdesk
 
 # Resets the host when a guest cannot be stopped any other way. The default is softdog: see docs/installation.md,
 # "Watchdog device". With `none`, guests fail over although a hung host may still run them.

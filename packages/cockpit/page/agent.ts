@@ -3,8 +3,11 @@ const { socket } = cockpit.manifests.berth.config;
 const timeoutMs = 8_000;
 const asRoot = { superuser: "require" } as const;
 
-/** `isMember`: the user is in the group berth. `isRoot`: the user has administrative access. */
-let access = { isMember: false, isRoot: false, user: "" };
+/**
+ * `isMember`: the user is in the group berth. `isRoot`: the user has administrative access. `isOperator`: the user has
+ * neither, and is in the operator_group.
+ */
+let access = { isMember: false, isRoot: false, isOperator: false, user: "" };
 
 async function get(path: string, options: Parameters<typeof cockpit.http>[0]): Promise<string> {
   const request = cockpit.http(options).get(path);
@@ -20,17 +23,23 @@ async function get(path: string, options: Parameters<typeof cockpit.http>[0]): P
 export async function findAccess(): Promise<typeof access> {
   const opens = (options: object) => get("/healthz", { unix: socket, ...options }).then(Boolean, () => false);
   const [isMember, isRoot, { name }] = await Promise.all([opens({}), opens(asRoot), cockpit.user()]);
-  access = { isMember, isRoot, user: name };
+  const isOperator = !isMember && !isRoot && (await opens({ unix: `${socket}-op` }));
+  access = { isMember, isRoot, isOperator, user: name };
   return access;
 }
 
 /** Administrative access is used only where the user's own rights do not suffice. */
 export function rights(needsRoot = false): Rights {
+  if (access.isOperator) return {};
   return needsRoot || (access.isRoot && !access.isMember) ? asRoot : {};
 }
 
+function ownSocket(): string {
+  return access.isMember || access.isRoot ? socket : `${socket}-${access.isOperator ? "op" : "ro"}`;
+}
+
 export function read(path: string): Promise<string> {
-  return get(path, { unix: access.isMember || access.isRoot ? socket : `${socket}-ro`, ...rights() });
+  return get(path, { unix: ownSocket(), ...rights() });
 }
 
 /** A form still opens if its choices cannot be read; its dry run then names the reason. */
@@ -81,7 +90,7 @@ export function berth<Data = string>(
   { words, operands, isJob, needsRoot }: Invocation,
   options: Parameters<typeof cockpit.spawn>[1],
 ): CockpitProcess<Data> {
-  const command = [...(isJob ? jobWrapper : []), "berth", ...words, "--socket", socket, "--", ...operands];
+  const command = [...(isJob ? jobWrapper : []), "berth", ...words, "--socket", ownSocket(), "--", ...operands];
   // The variable makes the audit trail name the user instead of root.
   return cockpit.spawn<Data>(command, { ...options, ...rights(needsRoot), environ: [`SUDO_USER=${access.user}`] });
 }

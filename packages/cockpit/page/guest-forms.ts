@@ -72,6 +72,7 @@ export async function createGuest(): Promise<void> {
     { name: "--disk", label: "Disk size", placeholder: `${defaults.diskMib / 1024}G` },
     ...(pool ? [{ ...pool, chosen: another === undefined ? only : undefined }] : []),
     ...oneOf("link", "Connect to", [{ name: "--network", label: "Virtual network", placeholder: "default" }, bridge]),
+    ...interfaceFields(),
     { name: "--address", label: "Address/prefix", placeholder: "DHCP", appliesTo },
     { name: "--gateway", label: "Gateway", appliesTo: (values) => "--address" in values },
     { name: "--dns", label: "DNS server", appliesTo: (values) => "--address" in values },
@@ -85,10 +86,34 @@ export async function changeGuest(guest: string): Promise<void> {
     { name: "--memory", label: "Memory", placeholder: "Unchanged, or such as 4G" },
     { name: "--cpus", label: "CPUs", placeholder: "Unchanged" },
     { name: "--disk", label: "Disk size", placeholder: "Unchanged, or such as 50G, +10G or vdb=100G" },
-    { name: "--backup-every", label: "Backup period", placeholder: "Unchanged, or from 15m to 24h" },
     ...(await poolField("Unchanged")),
   ]);
 }
+
+export function changeSettings(guest: string): void {
+  const invocation = ({ protection }: Values) => job("set", ["set", ...(protection ? [protection] : [])], guest);
+  confirmCommand(`Settings of ${guest}`, invocation, [
+    { name: "--note", label: "Note", placeholder: "Unchanged" },
+    { name: "--label", label: "Add labels", placeholder: "Such as finance, test" },
+    { name: "--remove-label", label: "Remove labels" },
+    {
+      name: "protection",
+      label: "Protection",
+      choices: { "": "Unchanged", "--protect": "Refuse deletion, restore and revert", "--no-protect": "None" },
+    },
+    { name: "--priority", label: "Priority", placeholder: "Unchanged, or from 0 to 99" },
+    { name: "--after", label: "Start after", placeholder: "Unchanged, or guests" },
+    { name: "--apart", label: "Keep apart from", placeholder: "Unchanged, or guests and groups" },
+    { name: "--with", label: "Keep together with", placeholder: "Unchanged, or guests and groups" },
+    { name: "--link", label: "Network links", choices: { "": "Unchanged", up: "Up", down: "Down" } },
+    { name: "--backup-every", label: "Backup period", placeholder: "Unchanged, or from 15m to 24h" },
+  ]);
+}
+
+const interfaceFields = (appliesTo: (values: Values) => boolean = () => true): Field[] => [
+  { name: "--mac", label: "MAC address", placeholder: "A new one", appliesTo },
+  { name: "--vlan", label: "VLAN", appliesTo },
+];
 
 export async function attachDevice(guest: string): Promise<void> {
   const { medium, bridge } = await hostFields();
@@ -99,6 +124,7 @@ export async function attachDevice(guest: string): Promise<void> {
       bridge,
       { name: "--cdrom", label: "ISO image", ...medium },
     ]),
+    ...interfaceFields(({ device }) => device === "--network" || device === "--bridge"),
     ...(await poolField("Beside the first disk", ({ device }) => device === "--disk")),
   ]);
 }
@@ -126,6 +152,10 @@ export async function cloneGuest(guest: string): Promise<void> {
     { name: "clone", label: "Name", required: true },
     { name: "--host", label: "Host class", placeholder: "That of the original" },
     ...(await poolField("Beside the original")),
+    ...interfaceFields(),
+    { name: "--address", label: "Address/prefix", placeholder: "DHCP" },
+    { name: "--gateway", label: "Gateway", appliesTo: (values) => "--address" in values },
+    { name: "--dns", label: "DNS server", appliesTo: (values) => "--address" in values },
     { name: "--down", label: "Keep it off", type: "checkbox" },
   ]);
 }

@@ -48,7 +48,7 @@ export function setupElement({ userData, hotplug }: CloudLogin): XmlElement | un
   return newElement(setupName, { "xmlns:setup": "urn:berth:setup:1", hotplug: hotplug && "online" }, [userData]);
 }
 
-export function staticAddressesElement({ ip }: CloudLogin): XmlElement | undefined {
+export function staticAddressesElement({ ip }: Pick<CloudLogin, "ip">): XmlElement | undefined {
   if (ip === undefined) return undefined;
   const elements = (name: string, values: readonly string[]) => values.map((value) => newElement(name, {}, [value]));
   return newElement(staticAddressesName, { "xmlns:ip": "urn:berth:ip:1" }, [

@@ -1,4 +1,5 @@
-import { isSeedPath, seedDisk, staticAddressesName } from "./cloud-seed.ts";
+import type { StaticAddresses } from "@berth/model";
+import { isSeedPath, seedDisk, staticAddressesElement, staticAddressesName } from "./cloud-seed.ts";
 import { describeSource, hasEncryptedImage, withImageOf } from "./disk-images.ts";
 import { exclusiveResources } from "./exclusive-resources.ts";
 import { diskDevice } from "./guest-changes.ts";
@@ -93,4 +94,25 @@ export function cloneObstacle(original: XmlElement, clone: XmlElement): string |
   const taken = new Set(exclusiveResources(original).map(({ what }) => what));
   const shared = exclusiveResources(clone).find(({ what }) => taken.has(what));
   return shared && `both guests would have the same ${shared.what}`;
+}
+
+export interface FirstInterface {
+  readonly mac?: string | undefined;
+  readonly vlan?: number | undefined;
+  readonly ip?: StaticAddresses | undefined;
+}
+
+/** Changes the first interface of a clone. Its addresses need a cloud-init seed. */
+export function withFirstInterface(clone: XmlElement, { mac, vlan, ip }: FirstInterface): XmlElement {
+  const first = devicesIn(clone).find(({ name }) => name === "interface");
+  const parts = [
+    mac !== undefined && newElement("mac", { address: mac }),
+    vlan !== undefined && newElement("vlan", {}, [newElement("tag", { id: String(vlan) })]),
+  ].filter((part) => part !== false);
+  const devices = devicesIn(clone).map((device) => (device === first ? parts.reduce(withChild, device) : device));
+  const changed = withChild(clone, newElement("devices", {}, devices));
+  const addresses = staticAddressesElement({ ...(ip && { ip }) });
+  return addresses
+    ? withChild(changed, withChild(childNamed(clone, "metadata") ?? newElement("metadata"), addresses))
+    : changed;
 }

@@ -33,6 +33,7 @@ export { generatedHeading } from "./evaluate/load-policy.ts";
 export type { NotHandledPromises } from "./evaluate/not-handled.ts";
 export * from "./evaluate/policy-world.ts";
 export { type FormatResult, formatPolicy } from "./format/format-policy.ts";
+export { annotationsOf, encodeNote, isLabel, noteTag, protectionTag } from "./guest-environments/annotations.ts";
 export {
   cacheTag,
   defaultCloudUser,

@@ -38,7 +38,8 @@ beforeAll(async () => {
     mkdir -p /etc/systemd/system/berth-agent.service.d
     echo '${dropIn}' > /etc/systemd/system/berth-agent.service.d/gate.conf
     dpkg -i /share/*.deb
-    mkdir -p /etc/berth/conf.d; echo 'shutdown_timeout: 1' > /etc/berth/conf.d/site.yaml
+    mkdir -p /etc/berth/conf.d; printf 'shutdown_timeout: 1\\noperator_group: adm\\n' > /etc/berth/conf.d/site.yaml
+    useradd -m -G adm support; echo 'support:${password}' | chpasswd
     berth import --all --host any > /root/site.cf
     berth fleet init --profile standard
     useradd -m -G sudo root1; echo 'root1:${password}' | chpasswd
@@ -76,6 +77,12 @@ it("renames a stopped guest", async () => {
   }
 });
 
+it("gives a guest a note and a label, and shows them as text", async () => {
+  await fill("Settings", { "--note": "<b>Shop</b> $(x)", "--label": "public", protection: "--protect" });
+  await proceed(/web1 is protected/);
+  await textOf("#guests tbody tr").toMatch(/protected\s*public\s*<b>Shop<\/b> \$\(x\)/);
+});
+
 it("a job outlasts a reload", async () => {
   const job = gate.trace("web1", { index: 0, step: "clone", moment: "before", count: 1 });
   await fill("Clone", { clone: "web2" });
@@ -98,11 +105,11 @@ it("suggests the host's bridges, and detaches an interface", async () => {
   await click("#guest [name=Attach]");
   await soon(`[...${find(':modal [name="--bridge"]')}?.list.options ?? []].map(({ value }) => value)`).toContain("br7");
   await click(":modal [name=Close]");
-  await fill("Attach", { device: "--bridge", "--bridge": "br7" });
+  await fill("Attach", { device: "--bridge", "--bridge": "br7", "--mac": "52:54:00:0f:00:07" });
   await proceed(/br7/);
   const interfaces = () => run("virsh domiflist web2 --inactive");
   await expect.poll(interfaces, waitOptions).toContain("br7");
-  const [, mac = ""] = /br7.* ((?:\w\w:){5}\w\w)/.exec(interfaces()) ?? [];
+  const mac = "52:54:00:0f:00:07";
   await fill("Detach", { device: "--mac", "--mac": mac });
   await proceed(new RegExp(mac));
   await expect.poll(interfaces, waitOptions).not.toContain("br7");
@@ -166,4 +173,18 @@ it("restores a deleted guest from its backup", async () => {
   await click(":modal button", "Dry run");
   await proceed(/web2 starts once it is restored/);
   await succeeds("virsh domstate web2 | grep running");
+});
+
+it("offers the help desk exactly its tasks, which it can also do in a terminal", async () => {
+  await logIn(machines.host("h1"), "support");
+  await click("#guests tbody a", "web1");
+  const offered = `[...${find("#guest")}?.querySelectorAll("[data-actions] button") ?? []].map(({ name }) => name)`;
+  await soon(offered).toEqual(["Stop", "Reboot", "Reset", "Console", "Display", "Back up"]);
+  await click('#guest [name="Back up"]');
+  await proceed(/web1 is backed up/);
+  const asSupport = (line: string) => machines.host("h1").run(`su support -c 'berth ${line}'`);
+  expect(asSupport("backup list web1").output).toContain(" full ");
+  for (const line of ["stop web1", "start web1", "reboot web1"]) expect(asSupport(line)).toMatchObject({ status: 0 });
+  for (const line of ["snapshot create web1 one", "drain", "move web1", "backup verify", "fleet shutdown --dry-run"])
+    expect(asSupport(line), line).toMatchObject({ status: 5 });
 });

@@ -1,6 +1,7 @@
 import { backupQuerySchema, listBackups } from "../commands/backups/backup-list.ts";
 import { envelope } from "../status/items/envelope.ts";
 import { RefusedRequest } from "./api-failure.ts";
+import { operatorRefusal } from "./operator-rights.ts";
 import { type Route, type RouteContext, route } from "./route.ts";
 
 function servicesOf({ agent }: RouteContext) {
@@ -35,11 +36,13 @@ export const backupRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/backups/list",
-    permission: "admin",
+    permission: "operator",
     summary: "the backups of a guest, or the last one of each; reads the directory and changes nothing",
     schema: backupQuerySchema,
     responses: { 200: "BackupList" },
     async handle(context, query) {
+      // The agent would open any directory as root.
+      if (context.granted !== "admin" && (query.from ?? query.fleet) !== undefined) throw operatorRefusal();
       const { backups, self } = servicesOf(context);
       return envelope("BackupList", self, await listBackups(backups, query));
     },

@@ -9,7 +9,7 @@ export const consoleRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/consoles",
-    permission: "admin",
+    permission: "operator",
     summary: "attaches; returns `host` and `session`",
     schema: consoleCalls.open[0],
     responses: { 200: "ConsoleSession" },
@@ -30,7 +30,7 @@ function sessionRoute<Call extends "read" | "write" | "close">(call: Call, summa
   return {
     method: "POST",
     path: `/v1/consoles/HOST/${call}`,
-    permission: "admin",
+    permission: "operator",
     summary,
     schema: consoleCalls[call][0],
     // Redaction must not alter the console data.

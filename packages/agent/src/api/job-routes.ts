@@ -4,6 +4,7 @@ import { jobRequestSchema } from "../commands/plan-job.ts";
 import { text } from "../operations/operation.ts";
 import { envelope } from "../status/items/envelope.ts";
 import { RefusedRequest } from "./api-failure.ts";
+import { requireAllowed } from "./operator-rights.ts";
 import { isRoot } from "./root-token.ts";
 import { type Route, type RouteContext, route } from "./route.ts";
 
@@ -40,13 +41,16 @@ export const jobRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/jobs",
-    permission: "admin",
+    permission: "operator",
     summary: "a guest command; 202 with its job once that is stored, or the plan of a dry run",
     schema: jobRequestSchema,
     responses: { 200: "JobPlan", 202: "Job" },
     async handle(context, given) {
+      requireAllowed(context, given.command);
       const { requests, signing } = jobsOf(context);
-      const isExempt = given.policy_token === undefined && rowOf(given.command).trustsRoot && (await isRoot(context));
+      const isTrusted = async () =>
+        given.policy_token === undefined && rowOf(given.command).trustsRoot && isRoot(context);
+      const isExempt = context.granted === "operator" || (await isTrusted());
       const request = isExempt ? { ...given, policy_token: signing.token } : given;
       if (request.dry_run === true) return requests.plan(request);
       context.response.statusCode = 202;

@@ -33,6 +33,7 @@ import { followEvents } from "./follow-events.ts";
 import { guestRoutes } from "./guest-routes.ts";
 import { send } from "./http-connection.ts";
 import { jobRoutes } from "./job-routes.ts";
+import { requireAllowed } from "./operator-rights.ts";
 import { assetNames, sendPage } from "./page/serve-page.ts";
 import { poolRoutes } from "./pool-routes.ts";
 import type { ResponseBodies } from "./response-bodies.ts";
@@ -209,19 +210,23 @@ export const routes: readonly Route[] = [
     ({ books }) => new JsonText(books?.() ?? { hosts: [], guests: [] }, encodePlacementSnapshot),
   ),
 
-  post(
-    "/v1/operate",
-    "an operator command; 202 once accepted, not once complete",
-    commandResponses,
-    operateBody,
-    operate,
+  forOperators(
+    post(
+      "/v1/operate",
+      "an operator command; 202 once accepted, not once complete",
+      commandResponses,
+      operateBody,
+      operate,
+    ),
   ),
-  post(
-    "/v1/orders",
-    "an operator command for another host; 202 once that host has accepted it",
-    commandResponses,
-    ordersBody,
-    operate,
+  forOperators(
+    post(
+      "/v1/orders",
+      "an operator command for another host; 202 once that host has accepted it",
+      commandResponses,
+      ordersBody,
+      operate,
+    ),
   ),
   post(
     "/v1/holds",
@@ -366,6 +371,10 @@ function post<Input, Of extends Body>(
   return route<Input, Of>({ method: "POST", path, permission: "admin", summary, schema, responses, handle });
 }
 
+function forOperators(route: Route): Route {
+  return { ...route, permission: "operator" };
+}
+
 function list<Item>(kind: string, snapshot: AgentSnapshot, items: readonly Item[]): Envelope<Item> {
   return envelope(kind, snapshot.self, items, unreachableItems(reachabilityByHost(snapshot)));
 }
@@ -393,9 +402,11 @@ function nameOf(kind: DescribedKind, typed: string, snapshot: AgentSnapshot): st
 
 /** The whole command is logged, because some commands assert facts that Berth cannot verify. */
 async function operate(
-  { agent, log, response }: RouteContext,
+  context: RouteContext,
   typed: OperationRequest,
 ): Promise<ResponseBodies["Plan" | "CommandResult"]> {
+  const { agent, log, response } = context;
+  requireAllowed(context, typed.command);
   const request = operationOf(typed.command).isAlwaysStrict ? { ...typed, strict: true } : typed;
   const warning = strictRefusal(request, agent);
   const execute = async () => ({ ...(await agent.operate(request)), ...(warning !== undefined && { warning }) });

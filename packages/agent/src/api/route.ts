@@ -11,9 +11,9 @@ import type { RunningAgent } from "./running-agent.ts";
 
 /**
  * Permission levels; each includes the earlier ones. `public` is granted on `http_listen`, `observer` on the read-only
- * socket and `admin` on the main socket.
+ * socket, `operator` on that of the help desk, and `admin` on the main socket.
  */
-const permissions = ["public", "observer", "admin"] as const;
+const permissions = ["public", "observer", "operator", "admin"] as const;
 export type Permission = (typeof permissions)[number];
 
 export interface RouteServices {
@@ -23,6 +23,8 @@ export interface RouteServices {
 }
 
 export interface RouteContext extends RouteServices {
+  /** What the listener grants to its clients. */
+  readonly granted: Permission;
   /** The value of the path's placeholder. */
   readonly name: string;
   readonly query: URLSearchParams;
@@ -79,6 +81,7 @@ export function route<Input, Of extends Body, Line extends BodyName = never>(
 }
 
 interface Match {
+  readonly granted: Permission;
   readonly route: Route;
   readonly name: string;
 }
@@ -96,14 +99,14 @@ export function findRoute(
     const pattern = route.path.split("/").filter((segment) => segment !== "");
     const placeholder = pattern.findIndex((segment) => /^[A-Z]+$/.test(segment));
     if (pattern.length === path.length && pattern.every((segment, at) => at === placeholder || segment === path[at]))
-      return { route, name: path[placeholder] ?? "" };
+      return { route, granted, name: path[placeholder] ?? "" };
   }
   return undefined;
 }
 
 /** @throws RefusedRequest, AgentError */
 export async function serveRoute(
-  { route, name }: Match,
+  { route, name, granted }: Match,
   { request, response, query }: { request: IncomingMessage; response: ServerResponse; query: URLSearchParams },
   services: RouteServices,
 ): Promise<void> {
@@ -118,7 +121,7 @@ export async function serveRoute(
     const status = route.invalidStatus ?? 400;
     throw new RefusedRequest(status, "OPERATION_INVALID", problem, isUnknown ? { condition: "FIELD_UNKNOWN" } : {});
   }
-  const reply = await route.handle({ ...services, name, query, response }, parsed?.data);
+  const reply = await route.handle({ ...services, granted, name, query, response }, parsed?.data);
   if (reply === undefined) return;
   const text = reply instanceof JsonText ? reply.text : redactJson(JSON.stringify(reply));
   send(response, response.statusCode, `${text}\n`);

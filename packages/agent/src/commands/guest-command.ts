@@ -34,6 +34,8 @@ export interface CommandRow<Request extends z.ZodObject = z.ZodObject, Checked =
   besideWaitingJob?(command: z.infer<Request>): z.infer<Request>;
   /** Every step that the plan can have. They decide whether the command needs a quorum, and waits for other jobs. */
   steps(command: z.infer<Request>): readonly StepKind[];
+  /** Whether the command takes its present state from the guest, so that a protected guest refuses it. */
+  discardsState?(command: z.infer<Request>): boolean;
   /** Refuses what is unsafe, and fills in the defaults. @throws AgentError */
   check?(command: z.infer<Request>, context: CheckContext): Promise<CheckedCommand<Checked>>;
   /** @throws AgentError */

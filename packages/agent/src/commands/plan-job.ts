@@ -6,6 +6,7 @@ import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import * as z from "zod";
 import { type GuestJob, newJob } from "../jobs/engine/job-schema.ts";
 import { editInWorker } from "../jobs/policy-edits/edit-worker.ts";
+import { refuseProtected } from "../jobs/policy-edits/guest-conflicts.ts";
 import type { GuestEdit } from "../jobs/policy-edits/guest-edit.ts";
 import { refusal } from "../operations/host-checks.ts";
 import { text } from "../operations/operation.ts";
@@ -71,6 +72,11 @@ export async function planJob(
 ): Promise<{ readonly plan: JobPlan; readonly job: GuestJob }> {
   const row = rowOf(command);
   const [guests, commandText, { self, rollout }] = [row.guests(command), row.text(command), await fleet.rollout()];
+  if (row.discardsState?.(command)) {
+    const { promises, guarded } = (await fleet.snapshot()).policy;
+    for (const each of [...promises, ...guarded])
+      if (each.kind === "guest" && each.name === guests[0]) refuseProtected(each);
+  }
   const preview = async (edit: GuestEdit) =>
     editInWorker({ command: commandText, config: await readConfig(), guest: guests[0], edit }, fleet);
   const checked = (await row.check?.(command, { fleet, id, preview, readConfig })) ?? { command, sentences: [] };

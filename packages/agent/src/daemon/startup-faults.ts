@@ -13,13 +13,15 @@ export function startupFaults({
   httpListen,
   socketPath,
   observerGroup,
+  operatorGroup,
   networkKeyFile,
 }: AgentConfig): readonly AgentError[] {
   const checks = [
     () => checkAddresses(listen, "listen"),
     () => peersOf([], peerAddresses),
     () => httpListen === "" || parseHttpAddress(httpListen),
-    () => checkSocketPath(observerGroup === "" ? socketPath : observerSocket(socketPath)),
+    // The paths of the two further sockets have the same length.
+    () => checkSocketPath(observerGroup === "" && operatorGroup === "" ? socketPath : observerSocket(socketPath)),
     () => networkKeyFile === "" || loadNetworkKey(networkKeyFile),
   ];
   return checks.flatMap((check) => {

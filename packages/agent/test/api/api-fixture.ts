@@ -19,6 +19,7 @@ export class ApiFixture {
       httpNames?: string[];
       socketGroup?: string;
       observerGroup?: string;
+      operatorGroup?: string;
     } = {},
   ) {
     const { socketPath } = this;
@@ -26,7 +27,14 @@ export class ApiFixture {
     const { log, lines } = recordingLog();
     const api: RunningApi = await startApi({
       agent,
-      config: { socketPath, socketGroup, observerGroup, httpListen, httpNames },
+      config: {
+        socketPath,
+        socketGroup,
+        observerGroup,
+        operatorGroup: change.operatorGroup ?? "",
+        httpListen,
+        httpNames,
+      },
       log,
     });
     onTestFinished(() => api.close());

@@ -3,7 +3,6 @@ import { formatBytes } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Command } from "commander";
 import type { FileOptions } from "../backups/backup-files.ts";
-import { forEachGuest } from "../backups/for-each-guest.ts";
 import type { SetupOptions } from "../backups/set-up.ts";
 import {
   addChoiceOptions,
@@ -23,6 +22,7 @@ import type { OutputChoice, Session } from "../core/session.ts";
 import { addChangeOptions } from "../guests/change-options.ts";
 import { asOwnError } from "../guests/fleet-access.ts";
 import { type JobOptions, runJob } from "../guests/run-job.ts";
+import { addGuestSelection, GuestResults, type LabelOptions, selectGuests } from "../guests/several-guests.ts";
 import { addFleetOptions } from "../membership/fleet-options.ts";
 import type { ListView } from "../output/list-view.ts";
 import { addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
@@ -45,12 +45,14 @@ export function define(command: Command, session: Session): void {
     .summary("end the daily backups, and keep those that exist")
     .description("Ends the daily backups, and keeps those that exist. This needs the fleet key.")
     .action(async (options: SetupOptions) => (await setUp()).disableBackups(options, session));
-  addChangeOptions(command.command("create"))
+  addGuestSelection(
+    addChangeOptions(command.command("create")),
+    "guest/NAME or NAME (default: every guest that is not excluded)",
+  )
     .summary("back a guest up now")
-    .description("Backs a guest up now, or all guests one after the other.")
-    .argument("[guest]", "guest/NAME or NAME (default: every guest that is not excluded)")
+    .description("Backs guests up now, one after the other.")
     .option("--full", "begin a new chain")
-    .action((text: string | undefined, options: CreateOptions) => create(text, options, session));
+    .action((texts: string[], options: CreateOptions) => create(texts, options, session));
   addChangeOptions(command.command("delete"))
     .summary("delete backups")
     .description("Deletes backups of a guest. One on which another backup is based stays.")
@@ -133,25 +135,22 @@ async function test(guest: string, options: TestOptions, session: Session): Prom
     await printOutcomes([{ act: "backup test", target: `guest/${guest}`, outcome: "done" }], options, session);
 }
 
-type CreateOptions = JobOptions & { readonly full?: true };
+type CreateOptions = JobOptions & LabelOptions & { readonly full?: true };
 
-async function create(text: string | undefined, options: CreateOptions, session: Session): Promise<void> {
-  if (text === undefined && options.plan !== undefined) throw new CliError("USAGE", "--plan needs a guest");
-  const done: string[] = [];
-  const backUp = async (guest: string) => {
-    await runJob(
-      { kind: "back-up", guest, full: options.full },
-      { ...options, isOneOfMany: text === undefined },
-      session,
-    );
-    if (!options.dryRun) done.push(guest);
-  };
-  const failed = await (text === undefined
-    ? forEachGuest(await includedGuests(options, session), session, backUp)
-    : backUp(parseGuest(text)));
-  const outcomes = done.map((guest) => ({ act: "backup create", target: `guest/${guest}`, outcome: "done" }) as const);
-  await printOutcomes(outcomes, options, session);
-  if (failed) throw new AgentError("OPERATION_FAILED", `no backup was made of ${failed}`);
+async function create(texts: readonly string[], options: CreateOptions, session: Session): Promise<void> {
+  const isOneOfMany = texts.length !== 1 || options.label !== undefined;
+  if (isOneOfMany && options.plan !== undefined) throw new CliError("USAGE", "--plan needs a guest, and only one");
+  const guests =
+    texts.length === 0 && options.label === undefined
+      ? await includedGuests(options, session)
+      : await selectGuests(texts, options, await connect(options, session));
+  const results = new GuestResults(session, !isOneOfMany);
+  const done = await results.forEach(guests, async (guest) => {
+    await runJob({ kind: "back-up", guest, full: options.full }, { ...options, isOneOfMany }, session);
+  });
+  const outcomeOf = (guest: string) => ({ act: "backup create", target: `guest/${guest}`, outcome: "done" }) as const;
+  await printOutcomes(options.dryRun ? [] : [...done.keys()].map(outcomeOf), options, session);
+  if (results.failed) throw new AgentError("OPERATION_FAILED", `no backup was made of ${results.failed}`);
 }
 
 async function includedGuests(options: AgentOptions, session: Session): Promise<readonly string[]> {

@@ -1,9 +1,10 @@
 import type { Command } from "commander";
 import { type AgentOptions, addSocketOption, connect, isInFleet } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
-import { addHostOptions, addOutputOptions, choiceArgument, repeated } from "../core/options.ts";
+import { addHostOptions, addOutputOptions, choiceArgument, listed, repeated } from "../core/options.ts";
 import type { Session } from "../core/session.ts";
 import { addWatchOption, show, type WatchOptions } from "../core/watch.ts";
+import type { LabelOptions } from "../guests/several-guests.ts";
 import { renderFleetList } from "../lists/fleet-lists.ts";
 import { type HostListOptions, hostKinds, listHost } from "../lists/host-lists.ts";
 
@@ -21,13 +22,17 @@ const kinds = [
 ] as const;
 type Kind = (typeof kinds)[number];
 
-type Options = HostListOptions & AgentOptions & WatchOptions & { readonly details?: true; readonly local?: true };
+type Options = HostListOptions &
+  AgentOptions &
+  WatchOptions &
+  LabelOptions & { readonly details?: true; readonly local?: true };
 
 export function define(command: Command, session: Session): void {
   command
     .addArgument(choiceArgument("<kind>", "what to list", kinds))
     .argument("[name...]", "only these names")
     .option("-d, --details", "for guests: add their size, use, uptime, disks and NICs")
+    .option("--label <labels>", "for guests: only those that have one of these labels", listed)
     .option("--local", "query this host's hypervisors and policy directly, without the agent")
     .option("-f, --file <file>", "with --local: policy file (default: the configured policy, if it exists)", repeated);
   addWatchOption(addSocketOption(addHostOptions(addOutputOptions(command))))
@@ -36,8 +41,9 @@ export function define(command: Command, session: Session): void {
 }
 
 async function get(kind: Kind, names: readonly string[], options: Options, session: Session): Promise<void> {
-  if (options.details === true && (kind !== "guests" || (await isLocal(options, session))))
-    throw new CliError("USAGE", "--details applies only to the guests of a fleet");
+  const forGuests = (["details", "label"] as const).find((name) => options[name] !== undefined);
+  if (forGuests !== undefined && (kind !== "guests" || (await isLocal(options, session))))
+    throw new CliError("USAGE", `--${forGuests} applies only to the guests of a fleet`);
   if (await isLocal(options, session)) {
     const hostKind = hostKinds.find((one) => one === kind);
     if (hostKind === undefined) throw needsAgent(kind, options);
@@ -46,9 +52,9 @@ async function get(kind: Kind, names: readonly string[], options: Options, sessi
     return listHost(hostKind, names, options, session);
   }
   const client = await connect(options, session);
-  const { output, headers, details } = options;
+  const { output, headers, details, label: labels } = options;
   await show(session, options, () =>
-    renderFleetList({ kind, names, details, choice: { output, headers } }, client, session),
+    renderFleetList({ kind, names, details, labels, choice: { output, headers } }, client, session),
   );
 }
 

@@ -4,19 +4,25 @@ import { planMoves, startMoves } from "@berth/agent/operations/plan-moves";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
+import { addConfirmOption, type ConfirmOptions } from "../core/confirm.ts";
 import { addOperatorOption, prepare, requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
-import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
+import {
+  actOnGuests,
+  addGuestSelection,
+  type GuestAct,
+  type LabelOptions,
+  selectGuests,
+} from "../guests/several-guests.ts";
 import { warnOfBrokenRules } from "../migration/broken-rules.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../migration/move-options.ts";
 import { moveView } from "../migration/move-views.ts";
 import { listMoves, showPlans } from "../migration/plan-moves.ts";
-import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
+import { addOutcomeOption, type OutcomeOptions } from "../output/outcomes.ts";
 import { followMoves } from "../waiting/moves.ts";
 
-interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions, MoveOptions {
+interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions, MoveOptions, LabelOptions {
   readonly to?: string;
   readonly boot?: true;
   readonly cancel?: true;
@@ -26,8 +32,7 @@ interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions, MoveOpti
 }
 
 export function define(command: Command, session: Session): void {
-  command
-    .argument("[guest]", "guest/NAME or NAME; omit it to list the fleet's migrations")
+  addGuestSelection(command, "guest/NAME or NAME; omit it to list the fleet's migrations")
     .option("--to <host>", "destination host (default: the best other host)")
     .option("--boot", "if it cannot migrate live, shut it down and restart it there")
     .option("--cancel", "cancel its migration; the guest keeps running where it is")
@@ -36,17 +41,26 @@ export function define(command: Command, session: Session): void {
     .option("--timeout <period>", "how long to wait; the move continues afterwards", "1d");
   addAgentOptions(addOutcomeOption(addOperatorOption(addConfirmOption(addMoveOptions(command)))))
     .addHelpText("after", help)
-    .action(async (text: string | undefined, options: Options) => {
-      if (text === undefined && (options.cancel ?? options.to ?? options.boot) !== undefined)
+    .action(async (texts: string[], options: Options) => {
+      const isListing = texts.length === 0 && options.label === undefined;
+      if (isListing && (options.cancel ?? options.to ?? options.boot) !== undefined)
         throw new CliError("USAGE", "specify a guest; `berth move` without options lists the migrations");
       if (options.cancel && options.dryRun) throw new CliError("USAGE", "--cancel cannot be combined with --dry-run");
       const client = await connect(options, session);
-      if (text === undefined) return list(client, options, session);
-      return (options.cancel === true ? cancel : move)(parseGuest(text), client, options, session);
+      if (isListing) return list(client, options, session);
+      const prepareOne = (guest: string) =>
+        (options.cancel ? prepareCancel : prepareMove)(guest, client, options, session);
+      const batch = {
+        what: options.cancel ? "the cancellation" : "the move",
+        asks: !options.cancel,
+        prepare: prepareOne,
+      };
+      await actOnGuests(await selectGuests(texts, options, client), batch, options, session);
     });
 }
 
-async function move(guest: string, client: AgentClient, options: Options, session: Session): Promise<void> {
+/** A move ends before the next one begins, because they would share the network. */
+async function prepareMove(guest: string, client: AgentClient, options: Options, session: Session): Promise<GuestAct> {
   const [tuning, timeoutSeconds] = [tuningOf(options), parsePeriod("--timeout", options.timeout)];
   const { to, operator = requesterName(session), progress, wait = true } = options;
   const { host: from, asSeenBy } = (await prepare(client, { command: { kind: "plan-move", guest, to }, operator }))
@@ -54,15 +68,17 @@ async function move(guest: string, client: AgentClient, options: Options, sessio
   const plans = await planMoves(client, [{ guest, from, to }]);
   await showPlans(plans, options, session);
   for (const plan of plans) warnOfBrokenRules(plan, session);
-  if (options.dryRun === true) return;
-  for (const plan of plans) requireAllowed(plan, options);
-  await confirmAction([], options, session);
-  await startMoves(client, plans, { tuning, operator });
-  const [end] = wait ? await followMoves(client, plans, { progress, timeoutSeconds }, session) : [];
-  if (!wait) session.note(`${from} was asked to move ${guest}: \`berth move\` shows the progress.`);
-  const details = { from, to: plans[0]?.to, how: plans[0]?.how, stale_disks: end?.stale_disks ?? [], operator };
-  const outcome = wait ? "done" : "asked";
-  await printOutcomes([{ act: "move", target: `guest/${guest}`, outcome, details }], options, session, asSeenBy);
+  for (const plan of options.dryRun ? [] : plans) requireAllowed(plan, options);
+  return {
+    asSeenBy,
+    async begin() {
+      await startMoves(client, plans, { tuning, operator });
+      const [end] = wait ? await followMoves(client, plans, { progress, timeoutSeconds }, session) : [];
+      if (!wait) session.note(`${from} was asked to move ${guest}: \`berth move\` shows the progress.`);
+      const details = { from, to: plans[0]?.to, how: plans[0]?.how, stale_disks: end?.stale_disks ?? [], operator };
+      return async () => ({ act: "move", target: `guest/${guest}`, outcome: wait ? "done" : "asked", details });
+    },
+  };
 }
 
 function requireAllowed({ guest, how, reason }: MovePlan, { boot }: Options): void {
@@ -73,20 +89,25 @@ function requireAllowed({ guest, how, reason }: MovePlan, { boot }: Options): vo
   });
 }
 
-async function cancel(guest: string, client: AgentClient, options: Options, session: Session): Promise<void> {
+async function prepareCancel(
+  guest: string,
+  client: AgentClient,
+  options: Options,
+  session: Session,
+): Promise<GuestAct> {
   const { operator = requesterName(session) } = options;
   const { host: from, asSeenBy } = (
     await prepare(client, { command: { kind: "cancel-move", guest, operator }, operator })
   ).plan;
-  await client.move(from, "cancel", { guest, operator });
-  session.note(`${from} is cancelling the move of ${guest}.`);
-  const outcome = {
-    act: "move --cancel",
-    target: `guest/${guest}`,
-    outcome: "asked",
-    details: { from, operator },
-  } as const;
-  await printOutcomes([outcome], options, session, asSeenBy);
+  return {
+    asSeenBy,
+    async begin() {
+      await client.move(from, "cancel", { guest, operator });
+      session.note(`${from} is cancelling the move of ${guest}.`);
+      const details = { from, operator };
+      return async () => ({ act: "move --cancel", target: `guest/${guest}`, outcome: "asked", details });
+    },
+  };
 }
 
 async function list(client: AgentClient, { output }: Options, session: Session): Promise<void> {

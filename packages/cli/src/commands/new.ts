@@ -21,13 +21,14 @@ import { runJob } from "../guests/run-job.ts";
 import { wantsData } from "../output/outcomes.ts";
 import { addSignOptions, type SignOptions } from "../policy/sign.ts";
 
-type NewOptions = GuestOptions & SignOptions & { readonly push?: true };
+type NewOptions = GuestOptions & SignOptions & { readonly push?: true; readonly ifAbsent?: true };
 
 export function define(command: Command, session: Session): void {
   addGuestOptions(command)
     .argument("<guest>", "its name")
     .option("--pool <name>", "create its disk in this pool, as a copy of the image")
-    .option("--push", "add it to the fleet's policy, and wait");
+    .option("--push", "add it to the fleet's policy, and wait")
+    .option("--if-absent", "with --push: change nothing if the fleet has a guest of this name");
   addPlanOption(addSignOptions(command)).action((name: string, options: NewOptions) => create(name, options, session));
 }
 
@@ -35,11 +36,12 @@ async function create(name: string, options: NewOptions, session: Session): Prom
   const guest = await readNewGuest(name, options, session).catch(asOwnError);
   const { config } = await readDaemonConfig(options, session);
   if (options.push !== true) return print(guest, config, options, session).catch(asOwnError);
-  await runJob({ kind: "new", definition: guest }, options, session);
+  await runJob({ kind: "new", definition: guest, if_absent: options.ifAbsent }, options, session);
 }
 
 /** Makes those checks of the command that need no fleet. */
 async function print(guest: NewGuest, config: BerthConfig, options: NewOptions, session: Session): Promise<void> {
+  if (options.ifAbsent) throw new CliError("USAGE", "--if-absent needs --push");
   if (options.pool !== undefined)
     throw new CliError("USAGE", "--pool needs --push, because only a job creates a volume");
   const { refuseConflicts } = await import("@berth/agent/jobs/policy-edits/guest-conflicts");

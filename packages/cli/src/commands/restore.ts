@@ -1,6 +1,5 @@
 import type { CommandOf } from "@berth/agent/commands/command-table";
 import type { Command } from "commander";
-import { forEachGuest } from "../backups/for-each-guest.ts";
 import {
   addChoiceOptions,
   addSourceOptions,
@@ -19,6 +18,7 @@ import { asOwnError } from "../guests/fleet-access.ts";
 import { requireGuestName, requireHostClass } from "../guests/guest-options.ts";
 import { awaitStart } from "../guests/guest-power.ts";
 import { type JobOptions, runJob } from "../guests/run-job.ts";
+import { GuestResults } from "../guests/several-guests.ts";
 import { printOutcomes } from "../output/outcomes.ts";
 
 interface Options extends JobOptions, SourceOptions, ChoiceOptions {
@@ -109,7 +109,8 @@ async function restoreAll(request: Omit<CommandOf<"restore">, "guest">, options:
     );
   const outcomes: Parameters<typeof printOutcomes>[0][number][] = [];
   const guests = promised.map(({ guest }) => guest).filter(hasBackup);
-  const waiting = await forEachGuest(guests, session, async (guest) => {
+  const results = new GuestResults(session, false);
+  await results.forEach(guests, async (guest) => {
     const { steps } = await runJob(
       { ...request, guest, if_lost: true },
       { ...options, output: "table", isOneOfMany: true },
@@ -118,6 +119,7 @@ async function restoreAll(request: Omit<CommandOf<"restore">, "guest">, options:
     outcomes.push({ act: "restore", target: `guest/${guest}`, outcome: steps.length > 0 ? "done" : "unchanged" });
   });
   if (!options.dryRun) await printOutcomes(outcomes, options, session);
+  const waiting = results.failed;
   if (waiting !== undefined)
     throw new CliError("REFUSED", `these guests were not restored: ${waiting}`, {
       remedy:

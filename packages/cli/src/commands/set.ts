@@ -9,15 +9,15 @@ import type { Session } from "../core/session.ts";
 import { addChangeOptions } from "../guests/change-options.ts";
 import { asOwnError, fleetAccess } from "../guests/fleet-access.ts";
 import { runJob } from "../guests/run-job.ts";
+import { addSettingOptions, readSettings, type SettingOptions } from "../guests/setting-options.ts";
 import { mibOf, parseCpus, parseMemoryMib, parseMib } from "../guests/sizes.ts";
 import type { SignOptions } from "../policy/sign.ts";
 
-interface Options extends SignOptions {
+interface Options extends SignOptions, SettingOptions {
   readonly memory?: string;
   readonly pool?: string;
   readonly cpus?: string;
   readonly up?: true;
-  readonly backupEvery?: string;
   readonly disk?: readonly string[];
 }
 
@@ -25,20 +25,22 @@ export function define(command: Command, session: Session): void {
   command
     .argument("<guest>", "guest/NAME or NAME")
     .option("--memory <size>", "memory, such as 4G or +1G")
-    .option("--pool <name>", "move its disks to this pool while it runs, and keep the old ones")
+    .option("--pool <name>", "move its disks to this pool, or one as in vdb=fast, and keep the old ones")
     .option("--cpus <count>", "virtual CPUs")
-    .option("--backup-every <period>", "how often it is backed up, from 15m to 24h")
     .option("--up", "let it run, if policy keeps it down")
     .option(
       "--disk <size>",
       "the size of its first disk, or of another as in vdb=100G or vdb=+10G; can be repeated",
       repeated,
     );
-  addChangeOptions(command).action((text: string, options: Options) => set(parseGuest(text), options, session));
+  addChangeOptions(addSettingOptions(command)).action((text: string, options: Options) =>
+    set(parseGuest(text), options, session),
+  );
 }
 
 async function set(guest: string, options: Options, session: Session): Promise<void> {
   const cpus = options.cpus === undefined ? undefined : parseCpus(options.cpus);
+  const settings = readSettings(options);
   const details = async () => {
     const fleet = fleetAccess(await connect(options, session));
     return RemoteGuest.find(guest, fleet)
@@ -63,20 +65,17 @@ async function set(guest: string, options: Options, session: Session): Promise<v
   };
   const memory_mib = options.memory === undefined ? undefined : await parseMemoryMib(options.memory, memoryMib);
   const disks = options.disk && (await Promise.all(options.disk.flatMap(entriesOf).map(readDisk)));
-  if ((cpus ?? memory_mib ?? disks ?? options.pool ?? options.up ?? options.backupEvery) === undefined)
-    throw new CliError("USAGE", "give --memory, --cpus, --disk, --pool, --backup-every or --up");
-  await runJob(
-    {
-      kind: "set",
-      guest,
-      cpus,
-      memory_mib,
-      disks,
-      pool: options.pool,
-      up: options.up,
-      backup_every: options.backupEvery,
-    },
-    options,
-    session,
-  );
+  const [, target, pool] = options.pool?.match(/^(?:(\w+)=)?(.*)$/s) ?? [];
+  const changes = {
+    cpus,
+    memory_mib,
+    disks,
+    pool,
+    targets: target ? [target] : undefined,
+    up: options.up,
+    ...settings,
+  };
+  if (Object.values(changes).every((value) => value === undefined))
+    throw new CliError("USAGE", "give --memory, --cpus, --disk, --pool or another change; see `berth set --help`");
+  await runJob({ kind: "set", guest, ...changes }, options, session);
 }

@@ -1,15 +1,20 @@
 import type { GuestItem } from "@berth/agent/status/items/status-items";
 import { startCommand, stoppedText } from "@berth/fleet/membership/stops";
 import type { Command } from "commander";
-import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
-import { prepare, requesterName } from "../core/operation.ts";
+import { addConfirmOption, type ConfirmOptions } from "../core/confirm.ts";
+import { prepare } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
-import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
-import { addPowerOptions, awaitGuest, copiesOf, type PowerOptions } from "../guests/guest-power.ts";
-import { printOutcomes } from "../output/outcomes.ts";
+import {
+  addPowerOptions,
+  awaitGuest,
+  copiesOf,
+  type PowerContext,
+  type PowerOptions,
+  runPowerCommand,
+} from "../guests/guest-power.ts";
+import type { GuestAct } from "../guests/several-guests.ts";
 import { reportForcedGuests } from "../shutdown/forced-guests.ts";
 
 interface Options extends PowerOptions, ConfirmOptions {
@@ -20,16 +25,21 @@ export function define(command: Command, session: Session): void {
   command.option("--for <period>", "start it again after this time");
   addPowerOptions(addConfirmOption(command), "35m")
     .addHelpText("after", help)
-    .action((text: string, options: Options) => stop(parseGuest(text), options, session));
+    .action((texts: string[], options: Options) => {
+      const seconds = options.for === undefined ? undefined : parsePeriod("--for", options.for);
+      if (seconds !== undefined && (seconds < 1 || seconds > 366 * 86_400))
+        throw new CliError("USAGE", `--for: "${options.for}" must be between a second and a year`);
+      return runPowerCommand({ texts, options, session }, "stop", (guest, context) =>
+        prepareStop(guest, seconds, context),
+      );
+    });
 }
 
-async function stop(guest: string, options: Options, session: Session): Promise<void> {
-  const timeoutSeconds = parsePeriod("--timeout", options.timeout);
-  const seconds = options.for === undefined ? undefined : parsePeriod("--for", options.for);
-  if (seconds !== undefined && (seconds < 1 || seconds > 366 * 86_400))
-    throw new CliError("USAGE", `--for: "${options.for}" must be between a second and a year`);
-  const client = await connect(options, session);
-  const operator = options.operator ?? requesterName(session);
+async function prepareStop(
+  guest: string,
+  seconds: number | undefined,
+  { client, operator, options, session, timeoutSeconds }: PowerContext<Options>,
+): Promise<GuestAct> {
   const { plan, send } = await prepare(client, { command: { kind: "stop", guest, seconds, operator }, operator });
   const end = options.for === undefined ? `until \`${startCommand(guest)}\`` : `for ${options.for}`;
   const sentence = `${guest} will be shut down, and stays off on every host ${end}.`;
@@ -41,22 +51,28 @@ async function stop(guest: string, options: Options, session: Session): Promise<
     (job) => job.guest === guest && job.state === "running" && job.step === "clone",
   ))
     session.note(`warning: \`berth ${command}\` is undone if its copy is incomplete when the guest stops.`, "yellow");
-  if (options.dryRun === true) return session.note(sentence);
-  await confirmAction([sentence], options, session);
-  const sinceMs = Date.now();
-  await send();
-  const stopped = (await copiesOf(guest, client))[0]?.stopped;
-  if (stopped !== undefined) session.note(`${guest} is ${stoppedText(stopped)}; a quorum has recorded it.`);
-  if (options.wait) {
+  const awaitOff = async (sinceMs: number) => {
     const copies = await awaitGuest({ guest, isDone: isOver, timeoutSeconds, what: "the shutdown" }, client, session);
     if (!copies.every(isOff))
       throw new CliError("NOT_DONE_YET", `the stop of ${guest} ended before the guest had shut down`);
     if (!wasOff) await reportForcedGuests(client, [guest], sinceMs, session);
     session.note(`${guest} is off.`);
-  }
-  const details = { until: stopped?.until ?? null, operator };
-  const outcome = { act: "stop", target: `guest/${guest}`, outcome: options.wait ? "done" : "asked", details } as const;
-  await printOutcomes([outcome], options, session, plan.asSeenBy);
+  };
+  return {
+    sentence,
+    asSeenBy: plan.asSeenBy,
+    async begin() {
+      const sinceMs = Date.now();
+      await send();
+      const stopped = (await copiesOf(guest, client))[0]?.stopped;
+      if (stopped !== undefined) session.note(`${guest} is ${stoppedText(stopped)}; a quorum has recorded it.`);
+      return async () => {
+        if (options.wait) await awaitOff(sinceMs);
+        const details = { until: stopped?.until ?? null, operator };
+        return { act: "stop", target: `guest/${guest}`, outcome: options.wait ? "done" : "asked", details };
+      };
+    },
+  };
 }
 
 function isOver(copies: readonly GuestItem[]): boolean {

@@ -1,6 +1,6 @@
 import { accessSync, constants } from "node:fs";
 import type { AgentClient } from "@berth/agent/api/client";
-import { observerSocket } from "@berth/runtime/config/agent-config";
+import { observerSocket, operatorSocket } from "@berth/runtime/config/agent-config";
 import type { Command } from "commander";
 import { CliError } from "./cli-error.ts";
 import { exitCodes } from "./exit-code.ts";
@@ -33,7 +33,10 @@ export async function connect(
   if (named !== undefined) return agentClient({ ...limit, socketPath: named });
   const { socketPath, isInFleet: known } = await locateAgent(options, session);
   if (known)
-    return agentClient({ ...limit, socketPath: [socketPath, observerSocket(socketPath)].find(mayUse) ?? socketPath });
+    return agentClient({
+      ...limit,
+      socketPath: [socketPath, operatorSocket(socketPath), observerSocket(socketPath)].find(mayUse) ?? socketPath,
+    });
   throw new CliError("NO_FLEET", `no agent is running on this host (${socketPath}), and it is not in a fleet`, {
     exitCode: exitCodes.agentUnreachable,
     remedy:

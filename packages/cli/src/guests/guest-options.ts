@@ -12,15 +12,25 @@ import { imageError } from "@berth/agent/commands/shared/image-checks";
 import { type NewGuest, newGuestFields } from "@berth/agent/converge/new-guest-schema";
 import { type ImageRequest, inspectImage } from "@berth/storage";
 import { type Command, Option } from "commander";
-import { listed, repeated } from "../core/options.ts";
+import { repeated } from "../core/options.ts";
 import type { Session } from "../core/session.ts";
 import { oneOf } from "./change-options.ts";
 import { type LoginOptions, readLogin } from "./login-options.ts";
-import { type NetworkOptions, parseVlan, readAddresses } from "./network-options.ts";
+import {
+  type AddressOptions,
+  addAddressOptions,
+  addInterfaceOptions,
+  type InterfaceOptions,
+  readAddresses,
+  readInterface,
+} from "./network-options.ts";
 import { requireValid, usage } from "./option-errors.ts";
 import { mibOf, parseCpus, parseMemoryMib, parseMib } from "./sizes.ts";
 
-export interface GuestOptions extends LoginOptions, NetworkOptions {
+export interface GuestOptions extends LoginOptions, InterfaceOptions, AddressOptions {
+  readonly image?: string;
+  readonly network: string;
+  readonly bridge?: string;
   readonly iso?: string;
   readonly drivers?: string;
   readonly pxe?: true;
@@ -36,7 +46,7 @@ const { shape } = newGuestFields;
 const gib = (mib: number) => `${mib / 1024}G`;
 
 export function addGuestOptions(command: Command): Command {
-  return command
+  command
     .option("--image <file>", "cloud image; without --pool, at this path on every host")
     .option("--iso <file>", "instead: install on an empty disk from this ISO image")
     .option("--drivers <file>", "with --iso: a second ISO image, such as the virtio drivers for Windows")
@@ -52,11 +62,8 @@ export function addGuestOptions(command: Command): Command {
     )
     .option("--uefi", "UEFI firmware and a TPM 2.0")
     .option("--network <name>", "virtual network", "default")
-    .addOption(new Option("--bridge <name>", "instead: a bridge of the hosts").conflicts("network"))
-    .option("--vlan <id>", "VLAN; needs Open vSwitch, SR-IOV or libvirt 11")
-    .option("--address <ip/prefix>", "static address (default: DHCP); may be repeated", listed)
-    .option("--gateway <ip>", "default gateway; one each for IPv4 and IPv6", listed)
-    .option("--dns <ip>", "DNS server; may be repeated", listed)
+    .addOption(new Option("--bridge <name>", "instead: a bridge of the hosts").conflicts("network"));
+  return addAddressOptions(addInterfaceOptions(command))
     .option("--host <class>", "hosts that may run it", newGuestDefaults.hostClass)
     .option("--user <name>", "login, with sudo", newGuestDefaults.user);
 }
@@ -91,6 +98,8 @@ export async function readNewGuest(name: string, options: GuestOptions, session:
   if (iso !== undefined) await readImage("--iso", { path: iso, use: "medium" });
   if (drivers !== undefined) await readImage("--drivers", { path: drivers, use: "medium" });
   const imageMib = image === undefined ? undefined : async () => mibOf(bytes);
+  if (image === undefined && (options.address ?? options.gateway ?? options.dns) !== undefined)
+    throw usage("--address, --gateway and --dns need --image", "An installer asks for the address itself.");
   const ip = readAddresses(options);
   const request = newGuestRequest.safeParse({
     name,
@@ -105,7 +114,7 @@ export async function readNewGuest(name: string, options: GuestOptions, session:
     diskMib: options.disk === undefined ? undefined : await parseMib("--disk", options.disk, imageMib),
     pool,
     ...(bridge === undefined ? { network } : { bridge }),
-    vlan: options.vlan === undefined ? undefined : parseVlan(options.vlan),
+    ...readInterface(options),
     uefi: options.uefi,
     ip,
   } satisfies NewGuestRequest);

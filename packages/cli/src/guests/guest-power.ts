@@ -2,18 +2,26 @@ import type { AgentClient } from "@berth/agent/api/client";
 import { jobOperatorPrefix, shortId } from "@berth/agent/status/items/job-items";
 import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions } from "../core/agent-session.ts";
-import { addOperatorOption } from "../core/operation.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { addOperatorOption, requesterName } from "../core/operation.ts";
 import { addDryRunOption } from "../core/options.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions } from "../output/outcomes.ts";
 import { type Progress, type Wait, waitUntil } from "../waiting/wait.ts";
+import {
+  actOnGuests,
+  addGuestSelection,
+  type GuestAct,
+  type LabelOptions,
+  requireSelection,
+  selectGuests,
+} from "./several-guests.ts";
 
 /** A wait that is longer than a usual shutdown says why. */
 const explainsAfterMs = 65_000;
 
-export interface PowerOptions extends AgentOptions, OutcomeOptions {
+export interface PowerOptions extends AgentOptions, OutcomeOptions, LabelOptions {
   readonly wait: boolean;
   readonly dryRun?: true;
   readonly timeout: string;
@@ -21,11 +29,49 @@ export interface PowerOptions extends AgentOptions, OutcomeOptions {
 }
 
 export function addPowerOptions(command: Command, timeout = "5m"): Command {
-  command
-    .argument("<guest>", "guest/NAME or NAME")
+  addGuestSelection(command)
     .option("--no-wait", "return once the command is accepted")
     .option("--timeout <period>", "how long to wait", timeout);
   return addAgentOptions(addOutcomeOption(addOperatorOption(addDryRunOption(command))));
+}
+
+export interface PowerContext<Options extends PowerOptions> {
+  readonly options: Options;
+  readonly session: Session;
+  readonly client: AgentClient;
+  readonly operator: string;
+  readonly timeoutSeconds: number;
+  /** Of the command's guests. */
+  readonly count: number;
+}
+
+export async function runPowerCommand<Options extends PowerOptions>(
+  {
+    texts,
+    options,
+    session,
+  }: { readonly texts: readonly string[]; readonly options: Options; readonly session: Session },
+  command: "start" | "stop" | "reboot",
+  prepare: (guest: string, context: PowerContext<Options>) => Promise<GuestAct>,
+): Promise<void> {
+  requireSelection(texts, options);
+  const timeoutSeconds = parsePeriod("--timeout", options.timeout);
+  const client = await connect(options, session);
+  const guests = await selectGuests(texts, options, client);
+  const context = {
+    options,
+    session,
+    client,
+    timeoutSeconds,
+    count: guests.length,
+    operator: options.operator ?? requesterName(session),
+  };
+  const batch = {
+    what: `the ${command}`,
+    asks: command !== "start",
+    prepare: (guest: string) => prepare(guest, context),
+  };
+  await actOnGuests(guests, batch, options, session);
 }
 
 export async function copiesOf(guest: string, client: AgentClient): Promise<readonly GuestItem[]> {

@@ -1,6 +1,6 @@
 /** The agent runs guest commands. The CLI shows the plan, has it confirmed, and follows the job. */
 
-import { type GuestCommand, rowOf } from "@berth/agent/commands/command-table";
+import { type GuestCommand, guestsOf, rowOf } from "@berth/agent/commands/command-table";
 import { confirmationSchema, idIn } from "@berth/agent/commands/confirmation";
 import type { JobPlan } from "@berth/agent/commands/job-plan";
 import { RemoteGuest } from "@berth/agent/commands/shared/remote-guest";
@@ -13,6 +13,7 @@ import { requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
 import { stateDirOf } from "../membership/fleet-options.ts";
+import { printOutcomes } from "../output/outcomes.ts";
 import { confirmPush, showPush } from "../policy/push-preview.ts";
 import { catchUp, findSigner, type SignOptions } from "../policy/sign.ts";
 import { awaitEffects } from "./await-effects.ts";
@@ -88,6 +89,10 @@ async function planAndFollow(
     await confirmPush(policy, command.kind === "new" ? options : { ...options, yes: true }, session);
   checkInterrupt();
   await followJob(jobs, { ...request, id, paths, plan: confirmation }, options, session).catch(asOwnError);
+  if (plan.steps.join() === "policy" && policy === undefined && effects.length === 0) {
+    const target = `guest/${guestsOf(command)[0]}`;
+    await printOutcomes([{ act: command.kind, target, outcome: "unchanged" }], options, session);
+  }
   if (effects.length > 0 && host !== null && "guest" in command && command.guest !== undefined)
     await awaitEffects(
       new RemoteGuest(command.guest, host, fleetAccess(client)),

@@ -35,6 +35,8 @@ export interface FleetListRequest {
   readonly kind: Kinds;
   /** Names to list; an empty array selects all items. */
   readonly names: readonly string[];
+  /** Only the items that have one of these labels. */
+  readonly labels?: readonly string[] | undefined;
   readonly choice: OutputChoice;
   /** Also fetches the details of guests from their hosts. */
   readonly details?: boolean | undefined;
@@ -80,14 +82,17 @@ interface Listing<Item> {
 }
 
 async function screenOf<Item extends object>(
-  { kind, names: typed, choice }: FleetListRequest,
+  { kind, names: typed, labels, choice }: FleetListRequest,
   view: ListView<Item>,
   { items, asSeenBy, unreachable }: Listing<Item>,
   session: Session,
 ): Promise<Screen> {
   const nameOf = (item: Item): string => view.name(item).replace(/^[a-z]+\//, "");
   const names = typed.map(nameFinder(items.map(nameOf)));
-  const chosen = names.length === 0 ? items : items.filter((item) => names.includes(nameOf(item)));
+  const hasLabel = (item: Pick<ListItems["guests"], "labels">) => labels?.some((each) => item.labels?.includes(each));
+  const chosen = items.filter(
+    (item) => (names.length === 0 || names.includes(nameOf(item))) && hasLabel(item) !== false,
+  );
   const text = await session.render(view, chosen, outputChoice(choice), { asSeenBy, unreachable });
   const noun = kind.replace(/s$/, "");
   refuseMissing(noun, `in the fleet, as seen by ${asSeenBy}`, names, new Set(items.map(nameOf)));

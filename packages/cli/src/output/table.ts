@@ -7,6 +7,8 @@ export interface Column<T> {
   readonly cell: (item: T) => string;
   /** Shown only with `-o wide`. @default false */
   readonly wide?: boolean;
+  /** Shown only if some cell is not a dash. @default false */
+  readonly ifAny?: boolean;
   /** Whether the cells are states, outcomes or severities, which are colored. @default false */
   readonly colored?: boolean;
 }
@@ -21,7 +23,9 @@ export interface TableOptions {
 
 export function renderTable<T>(columns: readonly Column<T>[], items: readonly T[], options: TableOptions): string {
   if (items.length === 0) return "";
-  const shown = columns.filter((column) => options.wide || column.wide !== true);
+  const shown = columns.filter(
+    ({ wide, ifAny, cell }) => (options.wide || !wide) && (!ifAny || items.some((item) => cell(item) !== "-")),
+  );
   const rows = items.map((item) => shown.map((column) => printable(column.cell(item))));
   const fullWidths = shown.map((column, index) =>
     rows.reduce((widest, row) => Math.max(widest, width(row[index] ?? "")), options.headers ? width(column.title) : 0),

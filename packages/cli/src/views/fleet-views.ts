@@ -30,10 +30,16 @@ export const fleetGuestView: ListView<GuestItem> = {
     { title: "FAILOVER", cell: ({ failover }) => (failover ? failoverText(failover) : "-"), wide: true },
     age(({ age_seconds }) => age_seconds),
     { title: "ADDRESSES", cell: ({ addresses }) => addresses?.join(",") || "-", wide: true },
+    { title: "LABELS", cell: ({ labels }) => labels?.join(",") ?? "-", ifAny: true },
+    { title: "NOTE", cell: noteCell, ifAny: true },
   ],
   name: ({ name }) => `guest/${name}`,
   json: (item) => item,
 };
+
+function noteCell({ note, deletion_protection: isProtected }: GuestItem): string {
+  return [isProtected && "(protected)", note].filter(Boolean).join(" ") || "-";
+}
 
 export function guestState(guest: GuestItem): string {
   return guest.stopped === undefined ? observedState(guest) : `${observedState(guest)} (${stoppedText(guest.stopped)})`;

@@ -36,7 +36,7 @@ export class PromiseEditor {
   readonly #blocks: readonly Block[];
   readonly #bundle: Bundle;
   readonly #promise: PolicyPromise;
-  readonly #edits: (Span & { readonly text: string })[] = [];
+  #edits: (Span & { readonly text: string })[] = [];
 
   /** @param sources the text of every policy file, which must be free of syntax errors */
   constructor(sources: ReadonlyMap<string, string>, guest: Placed & { readonly name: string }) {
@@ -67,12 +67,21 @@ export class PromiseEditor {
     return files;
   }
 
+  /** Returns an editor of another guest, whose changes become part of this one's `files`. */
+  beside(guest: Placed & { readonly name: string }): PromiseEditor {
+    const other = new PromiseEditor(this.#sources, guest);
+    other.#edits = this.#edits;
+    return other;
+  }
+
   setAttribute(name: string, value: string | readonly string[]): void {
     const indent = `\n${" ".repeat((this.#promise.attributes[0] ?? this.#promise).position.column - 1)}`;
     const text =
       typeof value === "string"
         ? quoted(value)
-        : `{${value.map((each) => `${indent}  ${quoted(each)}`).join(",")}${indent}}`;
+        : value.length === 0
+          ? "{}"
+          : `{${value.map((each) => `${indent}  ${quoted(each)}`).join(",")}${indent}}`;
     const attribute = named(this.#promise, name);
     if (attribute !== undefined) this.#replace(attribute, text);
     else {

@@ -1,4 +1,4 @@
-/** The `meta` tags that Berth interprets on a guest. All other tags are ignored. */
+/** The `meta` tags that Berth interprets on a guest. A tag without a value is a label, and all others are ignored. */
 import type { PlacementTags } from "@berth/model";
 import { splitList } from "@berth/model/typed-list";
 import { evaluateClassExpression } from "../class-expression/class-expression.ts";
@@ -81,6 +81,11 @@ const table = [
     ],
   ],
   ["berth_backup_every", ["minutes or hours from 15m to 24h", "How often the guest is backed up. Default: 24h."]],
+  [
+    "berth_note",
+    ["text, in which `%24` stands for `$` as in a URL", "Shown beside the guest, also on the status page."],
+  ],
+  ["berth_protect", ["yes or no", "yes: `berth delete`, `restore` and `snapshot revert` refuse the guest."]],
   [
     "libvirt_device",
     [
@@ -166,6 +171,8 @@ function readTag(
       return /^\d\d?$/.test(value) && { priority: Number(value) };
     case "berth_backup":
       return ["off", "plain", "scan"].includes(value) && {};
+    case "berth_protect":
+      return ["yes", "no"].includes(value) && {};
     case "berth_backup_every":
       return backupPeriodMs(value) !== undefined && {};
     case "up":

@@ -45,6 +45,7 @@ const variables: Readonly<Record<string, Reader>> = {
   BERTH_RUN_DIR: (runDir) => ({ runDir }),
   BERTH_SOCKET: (socketPath) => ({ socketPath }),
   BERTH_SOCKET_GROUP: (socketGroup) => ({ socketGroup }),
+  BERTH_OPERATOR_GROUP: (operatorGroup) => ({ operatorGroup }),
   BERTH_OBSERVER_GROUP: (observerGroup) => ({ observerGroup }),
   BERTH_LISTEN: (text) => ({ listen: splitList(text) }),
   BERTH_MDNS: (text, name) => ({ mdns: oneOf(name, text, ["true", "false"]) === "true" }),

@@ -13,6 +13,8 @@ export interface AgentConfig {
   readonly socketGroup: string;
   /** Group with read-only access, through a second socket. @default "": no such socket */
   readonly observerGroup: string;
+  /** Group that may also start, stop, reboot and back up guests, and open their consoles. @default "": no such socket */
+  readonly operatorGroup: string;
   /** Multiaddrs to listen on for peers, overriding those in the fleet's files. @default none */
   readonly listen: readonly string[];
   /** Addresses to dial instead of those in the signed member list, such as for NAT or a second network. */
@@ -106,6 +108,7 @@ export function defaultAgentConfig(runDir = "/run/berth"): AgentConfig {
     socketPath: `${runDir}/agent.sock`,
     socketGroup: "",
     observerGroup: "",
+    operatorGroup: "",
     listen: [],
     peerAddresses: {},
     mdns: "missing",
@@ -133,4 +136,8 @@ export function defaultAgentConfig(runDir = "/run/berth"): AgentConfig {
     balance: "manual",
     moves: defaultMoveSettings,
   };
+}
+
+export function operatorSocket(socketPath: string): string {
+  return `${socketPath}-op`;
 }

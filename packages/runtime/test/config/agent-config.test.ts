@@ -22,6 +22,7 @@ test("maps every agent key in the file to its setting", async () => {
 run_dir: /run/other
 socket_group: libvirt
 observer_group: adm
+operator_group: helpdesk
 listen: [/ip4/192.0.2.7/tcp/7946]
 peer_addresses: { h2: [/dns/h2.example.org/tcp/7946] }
 mdns: true
@@ -58,6 +59,7 @@ balance: auto
     socketPath: "/run/other/agent.sock",
     socketGroup: "libvirt",
     observerGroup: "adm",
+    operatorGroup: "helpdesk",
     listen: ["/ip4/192.0.2.7/tcp/7946"],
     peerAddresses: { h2: ["/dns/h2.example.org/tcp/7946"] },
     mdns: true,

@@ -46,7 +46,7 @@ export function guestTable(facts: PageFacts): DataTable<GuestItem> {
       {
         title: "Name",
         value: ({ name }) => name,
-        cell: ({ name }) => html`<a href="${linkTo(query, { guest: name })}">${name}</a>`,
+        cell: (copy) => html`<a href="${linkTo(query, { guest: copy.name })}">${copy.name}</a>${annotations(copy)}`,
       },
       { title: "State", value: (copy) => appearance(copy)[1], cell: (copy) => label(...appearance(copy)) },
       { title: "Host", value: ({ host }) => host ?? "none" },
@@ -73,6 +73,12 @@ export function guestTable(facts: PageFacts): DataTable<GuestItem> {
         guestActions(copy, facts).filter((name) => name === "Start" || name === "Stop" || name === "Bring up"),
       ),
   };
+}
+
+function annotations({ labels = [], note, deletion_protection: isProtected }: GuestItem): Part {
+  if (labels.length === 0 && note === undefined && !isProtected) return undefined;
+  const marks = [isProtected && label("info", "protected"), ...labels.map((each) => label("neutral", each))];
+  return html`<small>${marks}${note}</small>`;
 }
 
 const backupTones = {
@@ -130,7 +136,9 @@ export function guestActions(copy: GuestItem, { status }: PageFacts): readonly (
     runs && "Reset",
     runs && hasDestination && "Migrate",
     ...consoles,
-    ...(isLocal && copy.state !== "unknown" ? ["Snapshots", "Change", "Attach", "Detach", "Clone", "Delete"] : []),
+    ...(isLocal && copy.state !== "unknown"
+      ? ["Snapshots", "Change", "Settings", "Attach", "Detach", "Clone", "Delete"]
+      : []),
     isLocal && copy.state === "off" && (copy.stopped !== undefined || copy.promised === "down") && "Rename",
     isLocal && status.backups !== undefined && "Backups",
   ];

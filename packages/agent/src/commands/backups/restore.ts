@@ -51,6 +51,8 @@ export const restore = commandRow({
   right: "policy",
   text: ({ guest, as }) => `restore ${guest}${as === undefined ? "" : ` --as ${as}`}`,
   guests: ({ guest, as }) => [as ?? guest],
+  // Lost disks and a spare copy that has never run have no state to protect.
+  discardsState: ({ if_lost: ifLost }) => !ifLost,
   steps: () => ["restore", "check-former", "stop", "use-restored", "start", "policy", "delete-copy"],
   async plan(request, context) {
     const { kind: _, guest: __, undo, ...others } = request;
@@ -241,7 +243,7 @@ async function adding(request: Request, { fill, use }: Parts, saved: SavedGuest,
         : []),
       ...(mode === "copy"
         ? [
-            `${guest} gets its own UUID and MAC addresses. Its links are down until you remove <link state='down'/> with \`berth policy edit\`.`,
+            `${guest} gets its own UUID and MAC addresses. Its links are down until you run \`berth set ${guestWord(guest)} --link up\`.`,
           ]
         : []),
       outcome,

@@ -22,6 +22,7 @@ export const deleteGuest = commandRow({
   text: ({ guest, id }) => `delete ${guest}${id === undefined ? "" : ` --id ${id}`}`,
   // No promise can have a name with a slash, so the job leaves the present guest of that name alone.
   guests: ({ guest, id }) => [id === undefined ? guest : `${guest}/${id}`],
+  discardsState: () => true,
   steps: ({ disks }) => [
     ...(disks ? [] : (["identify"] as const)),
     "retire",

@@ -1,8 +1,10 @@
 import { diskDevice, guestMac, nicDevice, writeInline } from "@berth/domain-xml";
+import { formatBytes, guestWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import { newGuestFields } from "../../converge/new-guest-schema.ts";
 import type { GuestEdit } from "../../jobs/policy-edits/guest-edit.ts";
+import { refusal } from "../../operations/host-checks.ts";
 import {
   type CheckContext,
   type CheckedCommand,
@@ -15,24 +17,32 @@ import {
   pathField,
   planTask,
 } from "../guest-command.ts";
+import { checkInterfaces } from "../new/new-guest-checks.ts";
 import { withDiskCache } from "../shared/disk-cache.ts";
 import { checkImage } from "../shared/image-checks.ts";
+import { interfaceFields } from "../shared/interface-fields.ts";
 import { RemoteGuest, requireOnHosts } from "../shared/remote-guest.ts";
 import { poolHost } from "../volumes/pools.ts";
 import { type Effect, effectSentences } from "./hardware-effects.ts";
 import { type KnownDevices, knownDevices } from "./known-devices.ts";
 
 const { diskMib, pool } = newGuestFields.shape;
+const target = z
+  .string()
+  .regex(/^vd[a-y]$/, "must be one of vda to vdy")
+  .optional()
+  .describe("If the guest has such a disk there already, nothing changes.");
 const command = onGuest("attach", {
   device: z.discriminatedUnion("kind", [
-    z.strictObject({ kind: z.literal("disk"), size_mib: diskMib, pool }),
+    z.strictObject({ kind: z.literal("disk"), size_mib: diskMib, pool, target }),
     z.strictObject({
       kind: z.literal("image"),
       path: pathField,
       format: z.enum(["qcow2", "raw"]).optional().describe("By default, the format that the file has."),
+      target,
     }),
     z.strictObject({ kind: z.literal("cdrom"), path: pathField }),
-    z.strictObject({ kind: z.enum(["bridge", "network"]), name: literalField }),
+    z.strictObject({ kind: z.enum(["bridge", "network"]), name: literalField, ...interfaceFields }),
   ]),
 });
 
@@ -55,11 +65,15 @@ interface Attachment extends Effect {
   readonly hint?: string;
 }
 
-async function check(command: Command, { fleet }: CheckContext): Promise<CheckedCommand<Command>> {
+async function check(command: Command, { fleet, id }: CheckContext): Promise<CheckedCommand<Command>> {
   const { device } = command;
   if (device.kind === "disk") return { command, sentences: [] };
   const guest = await RemoteGuest.find(command.guest, fleet);
-  if ("name" in device) return { command, sentences: await requireOnHosts(device, guest) };
+  if ("name" in device) {
+    const onHosts = await requireOnHosts({ kind: device.kind, name: device.name }, guest);
+    const devices = [nicXml(device, id).xml];
+    return { command, sentences: [...onHosts, ...(await checkInterfaces({ name: guest.name, devices }, fleet))] };
+  }
   const { path } = device;
   if (device.kind === "cdrom")
     return { command, sentences: (await checkImage({ path, use: "medium" }, guest)).warnings };
@@ -74,9 +88,12 @@ async function check(command: Command, { fleet }: CheckContext): Promise<Checked
 async function plan({ guest: name, device }: Command, { fleet, id }: PlanContext): Promise<PlannedCommand> {
   const guest = await RemoteGuest.find(name, fleet);
   const known = await knownDevices(guest);
+  const present = presentDevice(name, known, device);
+  if (present !== undefined)
+    return { host: guest.host, sentences: [`${name} already has ${present}.`], steps: [{ kind: "policy" }] };
   const { edit, task, hint, ...effect } =
     "name" in device
-      ? nic(name, device.kind, device.name, guestMac("", 0, id))
+      ? nic(name, device, id)
       : device.kind === "cdrom"
         ? medium(name, known, device.path)
         : await disk(guest, known, device, id);
@@ -89,10 +106,43 @@ async function plan({ guest: name, device }: Command, { fleet, id }: PlanContext
   };
 }
 
-function nic(name: string, type: "bridge" | "network", source: string, key: string): Attachment {
+/** Names the device if the request has said where it belongs, and the guest has it there. Refuses another one there. */
+function presentDevice(guest: string, known: KnownDevices, device: Device): string | undefined {
+  if (device.kind === "cdrom") return undefined;
+  const key = "name" in device ? device.mac : device.target;
+  if (key === undefined || known.unreleased.has(key)) return undefined;
+  if ("name" in device) {
+    const nic = known.nics.find(({ mac }) => mac === key);
+    if (nic === undefined) return undefined;
+    if (nic.source === device.name && known.vlans.get(key) === device.vlan) return `the interface ${key}`;
+    throw refusal(`${guest} has the interface ${key} on ${nic.source}, with other settings`, "Detach it first.");
+  }
+  const disk = known.disks.find((each) => each.target === key);
+  if (disk === undefined) return undefined;
+  if (device.kind === "image" && disk.source !== device.path)
+    throw refusal(`the disk ${key} of ${guest} is ${disk.source}`, "Choose another target.");
+  const bytes = known.sizes.get(key);
+  if (device.kind === "disk" && bytes !== undefined && bytes < device.size_mib * 1024 ** 2)
+    throw refusal(
+      `the disk ${key} of ${guest} has only ${formatBytes(bytes)}`,
+      `Choose another target, or grow it with \`berth set ${guestWord(guest)} --disk ${key}=${device.size_mib}M\`.`,
+    );
+  return `the disk ${key}`;
+}
+
+type Nic = Extract<Device, { name: string }>;
+
+function nicXml({ kind, name, vlan, mac }: Nic, id: string) {
+  const key = mac ?? guestMac("", 0, id);
+  return { key, xml: writeInline(nicDevice(kind, name, key, vlan)) };
+}
+
+function nic(guest: string, device: Nic, id: string): Attachment {
+  const { key, xml } = nicXml(device, id);
+  const inVlan = device.vlan === undefined ? "" : `, in VLAN ${device.vlan}`;
   return {
-    text: `${name} gets the interface ${key} on the ${type} ${source}`,
-    edit: { kind: "add-device", key, xml: writeInline(nicDevice(type, source, key)) },
+    text: `${guest} gets the interface ${key} on the ${device.kind} ${device.name}${inVlan}`,
+    edit: { kind: "add-device", key, xml },
     wanted: { mac: key, present: true },
   };
 }
@@ -122,7 +172,17 @@ async function disk(
   const kept = known.running?.disks.find(
     ({ target, source }) => device.kind === "image" && source === device.path && known.unreleased.has(target),
   );
-  const key = kept?.target ?? freeTarget("vd", known, avoided);
+  const key = device.target ?? kept?.target ?? freeTarget("vd", known, avoided);
+  if (kept !== undefined ? kept.target !== key : known.unreleased.has(key))
+    throw refusal(`${guest.name} has not released its disk ${kept?.target ?? key} yet`, "Repeat `berth detach` first.");
+  if (avoided.includes(key))
+    throw refusal(
+      `that image was the disk ${key} of ${guest.name} before a restore or a move`,
+      "Choose another target.",
+    );
+  const first = known.disks.find(({ writable }) => writable)?.target ?? "";
+  if (/^vd.$/.test(first) && key < first)
+    throw refusal(`${guest.name} would boot from ${key} instead of ${first}`, "Choose a later target.");
   if (device.kind === "disk" && device.pool !== undefined) await poolHost(device.pool, guest.fleet, guest.host);
   const task = await planTask(
     guest,

@@ -1,4 +1,4 @@
-import { guestHardware } from "@berth/domain-xml";
+import { descend, deviceKey, devicesIn, guestHardware } from "@berth/domain-xml";
 import type { Hardware } from "../../guests/guest-calls.ts";
 import { statedDevices } from "../../jobs/policy-edits/hardware-edits.ts";
 import type { RemoteGuest } from "../shared/remote-guest.ts";
@@ -8,17 +8,28 @@ export interface KnownDevices extends Pick<Hardware, "disks" | "nics"> {
   readonly running: Hardware | undefined;
   /** The disks, media and interfaces that policy has taken away, but that the running guest has not released. */
   readonly unreleased: ReadonlySet<string>;
+  /** By target, as far as the guest's host knows them. */
+  readonly sizes: ReadonlyMap<string, number | undefined>;
+  /** By MAC address, as policy states them. */
+  readonly vlans: ReadonlyMap<string, number>;
 }
 
 /** The devices that a guest has now, or will have. One that is off gets what policy has added only at its start. */
 export async function knownDevices(guest: RemoteGuest): Promise<KnownDevices> {
   const [now, { policy }] = await Promise.all([guest.details(), guest.fleet.snapshot()]);
   const promise = policy.promises.filter((each) => each.kind === "guest").find(({ name }) => name === guest.name);
-  const stated = guestHardware(statedDevices(promise));
+  const definition = statedDevices(promise);
+  const stated = guestHardware(definition);
+  const vlans = devicesIn(definition).flatMap((device) => {
+    const id = descend(device, "vlan", "tag")?.attributes.get("id");
+    return id === undefined ? [] : [[deviceKey(device), Number(id)] as const];
+  });
   // The first version decides the order, and the last one the values.
   const versions = [now, stated, ...(now.active ? [now.next_start ?? now] : [])];
   const wanted = [stated, now.next_start ?? now].flatMap(keysInUse);
   return {
+    sizes: new Map(now.disks.map(({ target, size_bytes: bytes }) => [target, bytes])),
+    vlans: new Map(vlans),
     running: now.active ? now : undefined,
     unreleased: new Set(now.active ? keysInUse(now).filter((key) => !wanted.includes(key)) : []),
     disks: [...new Map(versions.flatMap(({ disks }) => disks.map((disk) => [disk.target, disk] as const))).values()],

@@ -1,16 +1,16 @@
 import { formatBytes } from "@berth/model";
-import { backupPeriodMs, tagValues } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import { newGuestFields } from "../../converge/new-guest-schema.ts";
 import type { GuestDetails } from "../../guests/guest-calls.ts";
+import { settingsSchema } from "../../jobs/policy-edits/settings-edit.ts";
 import { refusal } from "../../operations/host-checks.ts";
-import { requireLevel } from "../../operations/member-checks.ts";
 import { name } from "../../operations/operation.ts";
 import { commandRow, onGuest, type PlanContext, type PlannedCommand, planTask } from "../guest-command.ts";
 import { RemoteGuest } from "../shared/remote-guest.ts";
 import { planMove } from "../volumes/pools.ts";
 import { type Effect, effectSentences, hasEffect } from "./hardware-effects.ts";
+import { planSettings } from "./settings.ts";
 
 const mebibyte = 1024 ** 2;
 
@@ -20,11 +20,8 @@ const command = onGuest("set", {
   pool: shape.pool.describe("Moves the disks to this pool. It cannot be combined with other changes."),
   memory_mib: shape.memoryMib.optional(),
   up: z.literal(true).optional().describe("Makes policy run a guest that it keeps down. It is the only change."),
-  backup_every: z
-    .string()
-    .refine((text) => backupPeriodMs(text) !== undefined, "must be a period from 15m to 24h")
-    .optional()
-    .describe("How often the guest is backed up. It is the only change."),
+  ...settingsSchema.shape,
+  targets: z.array(name).min(1).max(26).optional().describe("With `pool`: only these disks move."),
   disks: z
     .array(z.strictObject({ target: name.optional(), size_mib: shape.diskMib }))
     .max(26)
@@ -33,7 +30,8 @@ const command = onGuest("set", {
 
 export const set = commandRow({
   ...command,
-  summary: "Changes a guest's CPUs or memory, grows its disks, moves them to a pool, or lets policy run it.",
+  summary:
+    "Changes a guest's CPUs or memory, grows its disks, moves them to a pool, lets policy run it, or changes its other settings. Only CPUs, memory and sizes can be combined with each other, as can the other settings.",
   right: "policy",
   steps: ({ pool, disks = [] }) =>
     pool !== undefined ? ["move-disk", "policy"] : disks.length > 0 ? ["grow-disk", "policy"] : ["policy"],
@@ -41,23 +39,26 @@ export const set = commandRow({
 });
 
 async function plan(
-  { guest: name, cpus, memory_mib, disks = [], pool, up, backup_every: period }: z.infer<typeof command.request>,
+  {
+    kind: _,
+    guest: name,
+    cpus,
+    memory_mib,
+    disks = [],
+    pool,
+    targets,
+    up,
+    ...settings
+  }: z.infer<typeof command.request>,
   { fleet, id }: PlanContext,
 ): Promise<PlannedCommand> {
-  if (period !== undefined) {
-    // @until 0.7.0: release 0.5.0 does not know this edit.
-    requireLevel(6, "--backup-every", await fleet.rollout());
-    if ((up ?? pool ?? cpus ?? memory_mib ?? disks[0]) !== undefined)
-      throw refusal("--backup-every cannot be combined with other changes", "Use two commands.");
-    const others = tagValues(fleet.backups?.guest(name)?.promise.meta ?? [], "berth_backup");
-    const tags = {
-      berth_backup_every: backupPeriodMs(period) === backupPeriodMs("24h") ? [] : [period],
-      ...(others.includes("off") && { berth_backup: others.filter((value) => value !== "off") }),
-    };
-    return {
-      sentences: [`${name} is backed up every ${period}.`],
-      steps: [{ kind: "policy", edit: { kind: "set-tags", tags } }],
-    };
+  if (targets !== undefined && pool === undefined) throw refusal("targets apply only to a move to a pool");
+  if (Object.values(settings).some((value) => value !== undefined)) {
+    if ((up ?? pool ?? cpus ?? memory_mib ?? disks[0]) === undefined) return planSettings(name, settings, fleet);
+    throw refusal(
+      "--memory, --cpus, --disk, --pool and --up cannot be combined with other settings",
+      "Use two commands.",
+    );
   }
   const guest = await RemoteGuest.find(name, fleet);
   if (up) return planBringUp(guest, (pool ?? cpus ?? memory_mib ?? disks[0]) !== undefined);
@@ -65,7 +66,7 @@ async function plan(
     throw new AgentError("REFUSED", "a move to a pool cannot be combined with other changes", {
       remedy: "Use two commands.",
     });
-  if (pool !== undefined) return planMove(guest, pool, id);
+  if (pool !== undefined) return planMove(guest, pool, id, targets);
   const now = await guest.details();
   if (memory_mib !== undefined) await requireMemory(guest, now, memory_mib * mebibyte);
   const first = now.disks.find(({ writable }) => writable)?.target ?? "vda";

@@ -1,6 +1,6 @@
 /** The checks of a new guest's devices and addresses. They read device XML, so they cover every way of stating a device. */
 
-import { attributeOf, childNamed, imageFormat, parseXml, type XmlElement } from "@berth/domain-xml";
+import { attributeOf, childNamed, deviceKey, imageFormat, parseXml, type XmlElement } from "@berth/domain-xml";
 import { firstLink, type GuestLink, linksOf } from "@berth/host-policy/guest-links";
 import { isSharedPath } from "@berth/host-policy/shared-path";
 import type { GuestPromise } from "@berth/model";
@@ -44,21 +44,11 @@ function fileOf(device: XmlElement): ImageRequest | undefined {
 /** Returns the warnings. @throws AgentError */
 export async function checkOnHosts(guest: NewGuest, fleet: FleetAccess): Promise<readonly string[]> {
   const [subject, devices, snapshot] = [{ name: guest.name, fleet }, parseDevices(guest), await fleet.snapshot()];
-  const { promises, guarded } = snapshot.policy;
+  const { promises } = snapshot.policy;
   const warnings: string[] = [];
   for (const file of devices.flatMap((device) => fileOf(device) ?? []))
     warnings.push(...(await checkImage(file, subject)).warnings);
-  const observed = guest.ip === undefined ? [] : await fleet.guests();
-  const holders = addressHolders(
-    [...promises, ...guarded].filter((each) => each.kind === "guest"),
-    observed,
-  );
-  warnings.push(
-    ...(await checkLinks(guest, holders, async (link) => {
-      const answers = await askHosts(fleet, "inspectLink", link);
-      return new Map([...answers].flatMap(([host, { facts }]) => (facts === undefined ? [] : [[host, facts]])));
-    })),
-  );
+  warnings.push(...(await checkInterfaces(guest, fleet)));
   for (const { kind, name } of linksOf(guest.network, devices).filter((link) => link !== undefined)) {
     if (kind === "bridge") warnings.push(...(await requireOnHosts({ kind, name }, subject)));
     else if (!promises.some((each) => each.kind === "network" && each.name === name)) {
@@ -71,9 +61,33 @@ export async function checkOnHosts(guest: NewGuest, fleet: FleetAccess): Promise
   return warnings;
 }
 
+type Connected = Pick<NewGuest, "name" | "network" | "devices" | "ip">;
+
+/** Compares a guest's new interfaces with the hosts and the other guests. Returns the warnings. @throws AgentError */
+export async function checkInterfaces(guest: Connected, fleet: FleetAccess): Promise<readonly string[]> {
+  const { promises, guarded } = (await fleet.snapshot()).policy;
+  const guests = [...promises, ...guarded].filter((each) => each.kind === "guest");
+  const holders = addressHolders(guests, guest.ip === undefined ? [] : await fleet.guests());
+  const macs = parseDevices(guest).flatMap((device) => (device.name === "interface" && deviceKey(device)) || []);
+  // The text is searched, because parsing every definition would take long in a large fleet.
+  const twins = macs.flatMap((mac) =>
+    guests
+      .filter(
+        ({ name, resources, devices = [] }) =>
+          name !== guest.name && [resources.spec?.xml, ...devices].join().toLowerCase().includes(mac),
+      )
+      .map(({ name }) => `warning: ${mac} is also a MAC address of ${name}.`),
+  );
+  const ofLinks = await checkLinks(guest, holders, async (link) => {
+    const answers = await askHosts(fleet, "inspectLink", link);
+    return new Map([...answers].flatMap(([host, { facts }]) => (facts === undefined ? [] : [[host, facts]])));
+  });
+  return [...twins, ...ofLinks];
+}
+
 /** Checks the VLANs and static addresses, and returns the warnings. @throws AgentError USAGE */
 export async function checkLinks(
-  guest: NewGuest,
+  guest: Connected,
   holders: readonly AddressHolder[],
   inspect: (link: GuestLink) => Promise<LinkFactsByHost>,
 ): Promise<readonly string[]> {

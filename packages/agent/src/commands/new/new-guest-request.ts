@@ -1,10 +1,12 @@
 /** What `berth new` and the API accept, and the defaults that turn it into a complete definition. */
+
 import { displayDevices, driveDevice, guestMac, nicDevice, withMedium, writeInline } from "@berth/domain-xml";
 import { defaultCloudUser } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import { guestProblems, type NewGuest, newGuestFields, panicDevice } from "../../converge/new-guest-schema.ts";
 import { pathField } from "../guest-command.ts";
+import { interfaceFields } from "../shared/interface-fields.ts";
 
 export const newGuestDefaults = {
   hostClass: "any",
@@ -31,7 +33,6 @@ const aliases = {
 } as const;
 
 export const bridgeName = z.string().regex(/^[\w.-]{1,15}$/, "must be the name of an interface");
-export const vlanId = z.int().min(1).max(4094);
 
 const fields = newGuestFields.extend({
   hostClass: hostClass.optional().describe(`The class of the hosts that may run the guest; by default, any.`),
@@ -48,7 +49,7 @@ const fields = newGuestFields.extend({
   drivers: pathField.optional().describe("With `iso`: a second medium, such as the virtio drivers for Windows."),
   pxe: z.boolean().optional().describe("The guest gets an empty disk and a display, and installs from the network."),
   bridge: bridgeName.optional().describe("A bridge of the hosts, instead of `network`."),
-  vlan: vlanId.optional().describe("The VLAN on `network` or `bridge`."),
+  ...interfaceFields,
 });
 
 export type NewGuestRequest = z.infer<typeof fields>;
@@ -60,9 +61,10 @@ export const newGuestRequest = fields.superRefine((request, context) => {
     ...(exclusive as (keyof NewGuestRequest)[][])
       .map((names) => given(...names))
       .flatMap(([field, other]) => (field && other ? { field, message: `cannot be combined with ${other}` } : [])),
-    ...(request.vlan !== undefined && given("network", "bridge").length === 0
-      ? [{ field: "vlan", message: "needs network or bridge" }]
-      : []),
+    ...(given("network", "bridge").length === 0 ? given("vlan", "mac") : []).map((field) => ({
+      field,
+      message: "needs network or bridge",
+    })),
     ...(request.drivers !== undefined && request.iso === undefined ? [{ field: "drivers", message: "needs iso" }] : []),
     ...guestProblems({ ...request, keys: request.keys ?? [], userData: request.userData ?? request.user_data }),
   ];
@@ -75,16 +77,17 @@ export const newGuestRequest = fields.superRefine((request, context) => {
  * @throws AgentError USAGE
  */
 export function completeGuest(request: NewGuestRequest, id: string, imageBytes: number): NewGuest {
-  const { host_class, memory_mib, disk_mib, user_data, iso, drivers, pxe, bridge, vlan, network, ...rest } = request;
+  const { host_class, memory_mib, disk_mib, user_data, iso, drivers, pxe, bridge, vlan, mac, network, ...rest } =
+    request;
   const imageMib = Math.ceil(imageBytes / 1024 ** 2);
   const diskMib = rest.diskMib ?? disk_mib ?? Math.max(newGuestDefaults.diskMib, imageMib);
   if (diskMib < imageMib)
     throw new AgentError("USAGE", `a disk of ${diskMib} MiB is smaller than the disk in ${rest.image}`, {
       remedy: `Give at least ${imageMib}M.`,
     });
-  const needsNicDevice = (bridge ?? vlan) !== undefined;
+  const needsNicDevice = (bridge ?? vlan ?? mac) !== undefined;
   const nic = () =>
-    nicDevice(bridge === undefined ? "network" : "bridge", bridge ?? network ?? "", guestMac("", 0, id), vlan);
+    nicDevice(bridge === undefined ? "network" : "bridge", bridge ?? network ?? "", mac ?? guestMac("", 0, id), vlan);
   const devices = [
     ...(needsNicDevice ? [nic()] : []),
     ...(iso === undefined ? [] : [withMedium(driveDevice("sda"), iso)]),

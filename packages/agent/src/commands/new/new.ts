@@ -6,7 +6,14 @@ import type { NewGuest } from "../../converge/new-guest-schema.ts";
 import { withId } from "../../jobs/policy-edits/identity-edits.ts";
 import { hasQuorum, refusal } from "../../operations/host-checks.ts";
 import { writesIds } from "../../operations/member-checks.ts";
-import { type CheckContext, commandRow, type PlanContext, type PlannedCommand, planTask } from "../guest-command.ts";
+import {
+  type CheckContext,
+  type CheckedCommand,
+  commandRow,
+  type PlanContext,
+  type PlannedCommand,
+  planTask,
+} from "../guest-command.ts";
 import { cacheOfFile, withDiskCache } from "../shared/disk-cache.ts";
 import { checkImage } from "../shared/image-checks.ts";
 import { avoidKeptDisks, guestHosts, RemoteGuest, refuseExisting } from "../shared/remote-guest.ts";
@@ -17,13 +24,26 @@ import { completeGuest, type NewGuestRequest, newGuestRequest } from "./new-gues
 export const newGuest = commandRow({
   summary:
     "Creates a guest from a cloud image, or with an empty disk. Without `network` or `bridge` it has no interface.",
-  request: z.strictObject({ kind: z.literal("new"), definition: newGuestRequest }),
+  request: z.strictObject({
+    kind: z.literal("new"),
+    definition: newGuestRequest,
+    if_absent: z.boolean().optional().describe("Changes nothing if policy promises a guest of this name."),
+  }),
   right: "policy",
   text: ({ definition }) => `new ${definition.name}`,
   guests: ({ definition }) => [definition.name],
   steps: () => ["new-disk", "policy"],
-  check: ({ definition }, context) => check(definition, context),
-  plan,
+  async check({ definition, if_absent: ifAbsent }, context): Promise<CheckedCommand<NewGuest | undefined>> {
+    const isPresent =
+      ifAbsent &&
+      (await context.fleet.guests()).some(
+        ({ name, promised }) => name === definition.name && (promised ?? "delete") !== "delete",
+      );
+    return isPresent
+      ? { command: undefined, sentences: [`${definition.name} exists, and stays as it is.`] }
+      : check(definition, context);
+  },
+  plan: async (guest, context) => (guest ? plan(guest, context) : { sentences: [], steps: [{ kind: "policy" }] }),
 });
 
 async function check(request: NewGuestRequest, { fleet, id, preview, readConfig }: CheckContext) {

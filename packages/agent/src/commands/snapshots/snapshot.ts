@@ -19,6 +19,7 @@ function snapshotRow<Action extends "create" | "revert" | "delete">(
     summary,
     right: "socket",
     text: ({ guest, name }) => `snapshot ${action} ${guest} ${name}`,
+    discardsState: () => action === "revert",
     steps: () => ["stop", kind, "start"],
     async plan(command, { fleet }) {
       const guest = await RemoteGuest.find(command.guest, fleet);

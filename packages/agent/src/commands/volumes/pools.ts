@@ -40,10 +40,20 @@ export const deleteVolume = commandRow({
   },
 });
 
-export async function planMove(guest: RemoteGuest, pool: string, id: string): Promise<PlannedCommand> {
+/** @param chosen the targets that move; by default all that the guest writes to */
+export async function planMove(
+  guest: RemoteGuest,
+  pool: string,
+  id: string,
+  chosen?: readonly string[],
+): Promise<PlannedCommand> {
   await poolHost(pool, guest.fleet, guest.host);
   const { disks: present } = await guest.details();
-  const targets = present.flatMap(({ writable, target }) => (writable ? target : []));
+  const movable = present.flatMap(({ writable, target }) => (writable ? target : []));
+  const unknown = chosen?.find((target) => !movable.includes(target));
+  if (unknown !== undefined)
+    throw refusal(`${guest.name} has no writable disk ${unknown}`, `Name one of these: ${movable.join(", ")}.`);
+  const targets = movable.filter((target) => chosen?.includes(target) ?? true);
   const planned = await Promise.all(
     targets.map(async (key) => {
       const task = { kind: "move-disk", target: key, pool, id } as const;

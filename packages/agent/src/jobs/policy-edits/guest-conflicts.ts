@@ -1,7 +1,8 @@
 import { realpath } from "node:fs/promises";
 import { basename } from "node:path";
 import type { PolicyLoad } from "@berth/host-policy/policy-load-types";
-import type { GuestPromise } from "@berth/model";
+import { type GuestPromise, guestWord } from "@berth/model";
+import { annotationsOf } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { writtenPaths } from "../../converge/new-guest-policy.ts";
@@ -42,4 +43,11 @@ export function refusePromised(name: string, guests: readonly GuestPromise[]): v
   throw new AgentError("REFUSED", `${name} is already promised, at ${basename(file)}:${line}`, {
     remedy: "Choose another name, or edit that promise.",
   });
+}
+
+export function refuseProtected({ name, meta }: Pick<GuestPromise, "name" | "meta">): void {
+  if (annotationsOf(meta).isProtected)
+    throw new AgentError("REFUSED", `${name} is protected from deletion, restore and revert`, {
+      remedy: `\`berth set ${guestWord(name)} --no-protect\` ends that.`,
+    });
 }

@@ -4,7 +4,7 @@ import { deviceKey, disksByTarget, driveDevice, withImageOf, withMedium } from "
 import { creationTagName } from "@berth/host-policy/creation-tag";
 import { tagForNewGuest } from "@berth/host-policy/current-creation-tag";
 import { type GuestPromise, isManagedType } from "@berth/model";
-import { isBuildTag, NotEditable, type PromiseEditor } from "@berth/policy";
+import { isBuildTag, NotEditable, noteTag, type PromiseEditor, protectionTag } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import * as z from "zod";
@@ -14,10 +14,11 @@ import { newGuestPolicy } from "../../converge/new-guest-policy.ts";
 import { newGuestSchema } from "../../converge/new-guest-schema.ts";
 import { UserDataError } from "../../converge/user-data.ts";
 import { refusal } from "../../operations/host-checks.ts";
-import { refuseConflicts, refusePromised } from "./guest-conflicts.ts";
+import { refuseConflicts, refusePromised, refuseProtected } from "./guest-conflicts.ts";
 import { editDevice, editDevices, editSize, parsed, statedDevices } from "./hardware-edits.ts";
 import { renameGuest, withId, withoutTag } from "./identity-edits.ts";
 import type { EditedPolicy, PolicyDraft } from "./policy-draft.ts";
+import { editSettings, settingsSchema } from "./settings-edit.ts";
 
 const text = z.string();
 const size = z.int().optional();
@@ -55,8 +56,7 @@ export const guestEditSchema = z.discriminatedUnion("kind", [
     isNew: z.boolean(),
     id: text.optional(),
   }),
-  /** Replaces all values of each tag. */
-  z.object({ kind: z.literal("set-tags"), tags: z.record(text, z.array(text)) }),
+  z.object({ kind: z.literal("settings"), settings: settingsSchema }),
   /** Promises the guest under another name, as down. */
   z.object({ kind: z.literal("rename"), name: text, id: text }),
   /** `name` is that of a renamed guest. */
@@ -94,16 +94,7 @@ export async function applyEdit(
     refusePromised(name, draft.guests);
     const { type, hostClass, meta: tags } = draft.promiseOf(guest);
     // The definition already has what the build tags describe.
-    const meta = withId(
-      [
-        ...withoutTag(
-          tags.filter((tag) => !isBuildTag(tag)),
-          creationTagName,
-        ),
-        created(name),
-      ],
-      edit.id,
-    );
+    const meta = withId([...tagsOfCopy(tags.filter((tag) => !isBuildTag(tag))), created(name)], edit.id);
     const existing = [{ name, type, state: isDown ? "down" : "create", meta, xml } as const];
     const edited = await draft.append([name], (appending) =>
       importedPolicy({ existing, environmentHost: edit.hostClass ?? hostClass }, appending),
@@ -115,8 +106,8 @@ export async function applyEdit(
   if (edit.kind === "restore") {
     const { xml, hostClass: environmentHost, isNew } = edit;
     refusePromised(guest, draft.guests);
-    const tags = edit.meta.filter((tag) => !isBuildTag(tag) && !(isNew && tag.trim().startsWith(creationTagName)));
-    const meta = withId(isNew ? [...tags, created(guest)] : tags, edit.id);
+    const tags = edit.meta.filter((tag) => !isBuildTag(tag));
+    const meta = withId(isNew ? [...tagsOfCopy(tags), created(guest)] : tags, edit.id);
     // A handle and the outcome's classes stand for one promise, so a copy has neither.
     const { handle, classes, ...details } = edit.details ?? {};
     const holder = handle === undefined ? undefined : draft.promises.find((each) => each.handle === handle);
@@ -133,6 +124,7 @@ export async function applyEdit(
     return holder === undefined || isNew ? edited : { ...edited, warning };
   }
   if (edit.kind === "rename") return renameGuest(guest, edit, draft);
+  if (edit.kind === "settings") return editSettings(guest, edit.settings, draft);
   if (edit.kind === "bring-up")
     return draft.edit(edit.name ?? guest, (editor) => editor.setAttribute("environment_state", edit.state ?? "create"));
   if (edit.kind === "move-disks" && edit.isOptional)
@@ -154,6 +146,9 @@ export async function applyEdit(
   return draft.edit(guest, (editor, promise) => editPromise(edit, editor, promise));
 }
 
+/** These tags speak of one particular guest. */
+const tagsOfCopy = (tags: readonly string[]) => [creationTagName, noteTag, protectionTag].reduce(withoutTag, tags);
+
 /** libvirt's XML has no place for the size of a disk, so only `env_disk` states one. */
 function statedDiskMib({ diskMib }: GuestEdit & { kind: "resize" }, { resources }: GuestPromise): number | undefined {
   return resources.diskMb === undefined ? undefined : diskMib;
@@ -168,7 +163,7 @@ function statedMoves({ disks, dropped = [] }: GuestEdit & { kind: "move-disks" }
 }
 
 function editPromise(
-  edit: Exclude<GuestEdit, { kind: "new" | "clone" | "restore" | "rename" | "bring-up" }>,
+  edit: Exclude<GuestEdit, { kind: "new" | "clone" | "restore" | "rename" | "bring-up" | "settings" }>,
   editor: PromiseEditor,
   promise: GuestPromise,
 ): void {
@@ -205,15 +200,8 @@ function editPromise(
         );
       });
       break;
-    case "set-tags": {
-      const others = Object.keys(edit.tags).reduce(withoutTag, promise.meta);
-      const added = Object.entries(edit.tags).flatMap(([tag, values]) => values.map((value) => `${tag}=${value}`));
-      const isSame =
-        others.length + added.length === promise.meta.length && added.every((tag) => promise.meta.includes(tag));
-      if (!isSame) editor.setAttribute("meta", [...others, ...added]);
-      break;
-    }
     case "retire":
+      refuseProtected(promise);
       if (isManagedType(promise.type))
         throw new NotEditable("it runs outside the fleet, where a deletion may include its disks", promise);
       editor.setAttribute("environment_state", "delete");

@@ -25,6 +25,10 @@ export interface GuestItem {
   /** The guest's IP addresses, as far as its host knows them. */
   readonly addresses?: readonly string[];
   readonly dead_uplink?: string;
+  /** From the tags of its promise. Each is absent if the promise has none. */
+  readonly labels?: readonly string[];
+  readonly note?: string;
+  readonly deletion_protection?: true;
   /** When the guest's own hold ends. */
   readonly held_until?: string;
   /** Set while `berth stop` keeps the guest off. */

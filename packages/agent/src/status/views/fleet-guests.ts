@@ -26,6 +26,7 @@ import {
   type ObservedDomain,
   whyUnknown,
 } from "@berth/model";
+import { annotationsOf } from "@berth/policy";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { GuestItem } from "../items/status-items.ts";
 import { failoverOf, soleDataHost } from "./failover.ts";
@@ -295,6 +296,8 @@ const networkReports = memoizePerSnapshot(
     ),
 );
 
+const [annotations, noTags] = [memoizePerSnapshot(annotationsOf), []];
+
 const hungText = "its guest agent does not answer, and it uses neither its disks nor its network";
 
 function item(known: KnownGuest, copy: Copy, snapshot: AgentSnapshot, duplicate: boolean): GuestItem {
@@ -334,6 +337,10 @@ function item(known: KnownGuest, copy: Copy, snapshot: AgentSnapshot, duplicate:
     : undefined;
   result.addresses = network?.addresses ?? [];
   if (network?.deadUplink !== undefined) result.dead_uplink = network.deadUplink;
+  const { labels, note, isProtected } = annotations(promise?.meta ?? noTags);
+  if (labels.length > 0) result.labels = labels;
+  if (note !== undefined) result.note = note;
+  if (isProtected) result.deletion_protection = true;
   if (copy.reason !== undefined) result.state_reason = copy.reason;
   if (copy.state === "unknown" && view?.mayRunOn !== undefined) result.may_run_on = view.mayRunOn;
   if (isManaged) result.place = places?.get(promise.type) ?? promise.type;
