@@ -16,6 +16,7 @@ test.each([
   ["fleet --case claim", /berth, a claim\*\* \| \d/],
   ["scale --case change-cost --case page-cost", /imported guest among 9.*\d x release.*status page.*\d x release/s],
   ["scale --case idle-growth", /idle agent's CPU time, 40 guests: [\d.]+ against/],
+  ["scale --case load", /idle agent with sampling, 6 guests: [\d.]+ against.*berth top, 6 guests: [\d.]+ against/s],
   ["scale --case lan-loss", /failover: finished after .* began \d+ ballots.* synced \d+ times/],
   ["scale --case mass-start --case simulated", /violations \| 0 +\| 0.00.*\d PREPAREs per guest/s],
 ])("the part %s of the benchmark runs at a tiny size", { timeout: 300_000 }, async (part, expected) => {

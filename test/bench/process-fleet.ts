@@ -30,6 +30,8 @@ export interface ProcessFleetOptions {
   readonly checkout?: string | undefined;
   /** Whether the agents count their function calls. @default false */
   readonly countsCalls?: boolean;
+  /** Further keys of each host's configuration. */
+  readonly config?: object;
 }
 
 export class ProcessFleet {
@@ -75,6 +77,7 @@ export class ProcessFleet {
         ),
         launcher: this.#launcher,
         countsCalls,
+        config: options.config,
       };
       this.hosts.push(await ProcessHost.boot(init));
       // Handshakes that pile up on two cores time out, and are repeated.

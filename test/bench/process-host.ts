@@ -45,6 +45,7 @@ export interface ProcessHostInit {
   readonly launcher: string;
   /** Whether {@link ProcessHost.takeCalls} works. Counting slows the agent. */
   readonly countsCalls: boolean;
+  readonly config?: object | undefined;
 }
 
 const callProbe = new URL("./call-probe.ts", import.meta.url).href;
@@ -110,6 +111,7 @@ export class ProcessHost {
       policy: host.#policy,
       http_listen: "",
       power_up_wait: 0,
+      ...init.config,
     };
     writeFileSync(join(stateDir, "config.yaml"), JSON.stringify(config), { mode: 0o600 });
     if (deadMan) host.daemons.start("dead-man");

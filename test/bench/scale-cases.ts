@@ -15,6 +15,7 @@ import { changeCostCase, changeCountsCase, pageCostCase } from "./scale-changes.
 import { hostLossCase, lanLossCase, massStartCase, pushCase } from "./scale-fleets.ts";
 import { growthCase, idleGrowthCase, widthCase } from "./scale-growth.ts";
 import { idleComparisonCase } from "./scale-idle.ts";
+import { loadCase } from "./scale-load.ts";
 import { largePolicyCase } from "./scale-policy.ts";
 import { failoverCpuCase, slowStartsCase } from "./scale-starts.ts";
 import { bySize } from "./size.ts";
@@ -26,6 +27,7 @@ export const scaleCases: readonly FleetCase[] = [
   { name: "change-counts", limitSeconds: 1800, measure: changeCountsCase },
   { name: "page-cost", limitSeconds: 900, measure: pageCostCase },
   { name: "idle-growth", limitSeconds: 2700, measure: idleGrowthCase },
+  { name: "load", limitSeconds: 5400, measure: loadCase },
   { name: "growth", limitSeconds: 2700, measure: growthCase },
   { name: "width", limitSeconds: 2700, measure: widthCase },
   { name: "mass-start", limitSeconds: 600, measure: massStartCase },

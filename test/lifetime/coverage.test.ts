@@ -36,7 +36,7 @@ test("each command of the CLI is drawn or exempted", async () => {
         : namesIn(command).map((name) => `${command.name()} ${name}`),
     );
   expectCovered(namesIn(await buildProgram(session, () => true)), stepKinds.flatMap(commandsOf), {
-    [changesNothing]: `status, get, describe, explain, events, peers, config show, config check, version, audit,
+    [changesNothing]: `status, get, top, describe, explain, events, peers, config show, config check, version, audit,
       snapshot list, backup list, backup ls, backup copy, pool volumes, console, check, fmt, plan, policy status,
       policy pull, policy diff, policy log, promises, classes, fleet members, token list, keys show, doctor,
       debug bundle, notify, language-server, man-page, completion`,

@@ -7,7 +7,15 @@ import type { RunningAgent } from "@berth/agent/api/running-agent";
 import { startApi } from "@berth/agent/api/start-api";
 import type { AgentSnapshot } from "@berth/agent/status/agent-snapshot";
 import { profiles } from "@berth/claims";
+import { FleetLoad } from "../../packages/agent/src/load/fleet-load.ts";
+import {
+  graphed,
+  LoadHistory,
+  minutesPerDay as lastMinute,
+  type Sample,
+} from "../../packages/agent/src/load/load-history.ts";
 import { fakeAgent, recordingLog } from "../support/fake-agent.ts";
+import { Random } from "../support/random.ts";
 import { buildSnapshot } from "../support/snapshot-builder.ts";
 
 const hosts = ["h1", "h2", "h3"];
@@ -86,10 +94,53 @@ const details = guests.map(({ name, host, cpus, cpuPercent, memoryGib, usedGib }
   nics: [],
 }));
 
+/** A day in which each guest is busier during office hours, and has a burst now and then. */
+function exampleLoad(): FleetLoad {
+  const random = new Random(7);
+  const sampled = new Map<string, LoadHistory>(
+    [...hosts, ...guests.map(({ name }) => name)].map((name) => [name, new LoadHistory()]),
+  );
+  for (let minute = 1; minute <= lastMinute; minute += 1) {
+    const samples = guests.map(({ name, cpus, cpuPercent, usedGib }, index) => {
+      const burst = (minute + 17 * index) % (45 + 20 * index) < 5 ? 1.8 : 1;
+      const level = burst * (0.8 + 0.4 * random.next()) * (0.65 + 0.35 * Math.cos((2 * Math.PI * minute) / lastMinute));
+      const sample = {
+        cpus_used: (level * cpus * cpuPercent) / 100,
+        memory_used_bytes: usedGib * gibBytes,
+        disk_bytes_per_second: level ** 2 * usedGib * 2 ** 21,
+        iops: level ** 2 * usedGib * 70,
+        network_bytes_per_second: level * (0.5 + random.next()) * cpuPercent * 2 ** 16,
+      };
+      sampled.get(name)?.add(minute, sample);
+      return sample;
+    });
+    for (const host of hosts) {
+      const own = samples.filter((_, index) => guests[index]?.host === host);
+      const total = (field: keyof Sample) => [field, own.reduce((sum, sample) => sum + sample[field], 0)];
+      sampled.get(host)?.add(minute, Object.fromEntries([...graphed, "iops" as const].map(total)));
+    }
+  }
+  const call = async (host: string, name: string, { minutes }: { minutes: number }) => {
+    const read = (of: string) => sampled.get(of)?.[name === "loadUsage" ? "usage" : "series"](lastMinute, minutes);
+    const items = guestsOn(host).map(({ name: guest }) => ({
+      guest,
+      ageMinutes: 0,
+      usage: read(guest),
+      series: read(guest),
+    }));
+    return { cpus: 16, memoryBytes: hostMemoryGib * gibBytes, host: read(host), guests: items };
+  };
+  return new FleetLoad({ rpc: { call: call as never } });
+}
+
 /** Serves the API of h1 on a socket in `directory`. */
 export async function serveExampleFleet(directory: string) {
   const socketPath = join(directory, "agent.sock");
-  const agent: RunningAgent = { ...fakeAgent(exampleSnapshot), details: { of: async () => details } };
+  const agent: RunningAgent = {
+    ...fakeAgent(exampleSnapshot),
+    details: { of: async () => details },
+    load: exampleLoad(),
+  };
   const config = { socketPath, socketGroup: "", httpListen: "", httpNames: [] };
   const api = await startApi({ agent, config, log: recordingLog().log });
   return { socketPath, close: () => api.close() };

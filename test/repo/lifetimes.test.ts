@@ -58,7 +58,7 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     context#pinned pinned-writes#sampling pinned-writes#watches pinned-writes.json pins#confirmed record:ended-pins`,
   "disk ownership": `acquired-disks acquired-disks#byGuest disk-clients#byGuest moves taken-disks#byGuest`,
   history: `
-    events.jsonl jobs migration-list#items notified.json promise-locks.json pushed-policy replaced`,
+    events.jsonl jobs load-sampler#guests migration-list#items notified.json promise-locks.json pushed-policy replaced`,
   "host holds": `record:holds`,
   "work in progress": `
     advertiser#toAdvertise agent-watch#pinging agent-watch#restarted agent-watch#waiting agent-watch#watched

@@ -52,6 +52,13 @@ export { HostLoop, type LoopPorts, stuckMs } from "./loop/host-loop.ts";
 export { ObservationOrder } from "./loop/observation-order.ts";
 export * from "./placement/balance.ts";
 export { brokenRules } from "./placement/broken-rules.ts";
+export {
+  busyMinutes,
+  type MeasuredGuest,
+  type MeasuredHost,
+  type MeasuredLoad,
+  restMinutes,
+} from "./placement/cpu-ledger.ts";
 export * from "./placement/obstacles.ts";
 export * from "./placement/plan.ts";
 export { hashText } from "./placement/rendezvous.ts";

@@ -42,6 +42,12 @@ export const commandTable: readonly CommandEntry[] = [
     load: () => import("./commands/get.ts"),
   },
   {
+    name: "top",
+    group: "Inspection commands:",
+    summary: "show the CPU, memory, disk and network use of hosts and guests",
+    load: () => import("./commands/top.ts"),
+  },
+  {
     name: "describe",
     group: "Inspection commands:",
     summary: "show details of a guest, host or network",

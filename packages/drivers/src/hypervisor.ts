@@ -1,4 +1,4 @@
-import type { Observation } from "@berth/model";
+import type { Observation, ObservedDomain } from "@berth/model";
 import type { Step } from "@berth/planner";
 import type { GuestHistories } from "./guest-histories.ts";
 import type { GuestProbes } from "./guest-probes.ts";
@@ -53,6 +53,18 @@ export interface LifecycleEvent {
     | "crashed";
 }
 
+/** What a guest has used since its run began, and the memory that it takes now. What is unknown is absent. */
+export interface GuestCounters {
+  readonly cpuSeconds?: number;
+  readonly memoryBytes?: number;
+  readonly reads?: number;
+  readonly writes?: number;
+  readonly readBytes?: number;
+  readonly writtenBytes?: number;
+  readonly receivedBytes?: number;
+  readonly sentBytes?: number;
+}
+
 /** Every driver passes the contract suite in `packages/agent/test/drivers/hypervisor-contract.ts`. */
 export interface Hypervisor {
   readonly uri: string;
@@ -86,6 +98,8 @@ export interface Hypervisor {
   failedDisks?(name: string): Promise<readonly string[]>;
   /** The bytes that a running guest has written to its disks. Never rejects. Absent if the hypervisor has no count. */
   writtenBytes?(name: string): Promise<number | undefined>;
+  /** The counters of active domains, by name. Never rejects, and delays no other call. Absent if there are none. */
+  guestCounters?(domains: readonly ObservedDomain[]): Promise<ReadonlyMap<string, GuestCounters>>;
   /** Hides cloud-init secrets that other users can read. Returns the error for each domain for which that failed. */
   hideSecrets?(): Promise<ReadonlyMap<string, unknown>>;
   /** Advances the clock after a pause, if the guest has a guest agent. Returns at once and delays no other call. */

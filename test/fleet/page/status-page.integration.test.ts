@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { startApi } from "@berth/agent/api/start-api";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { serveExampleFleet } from "../../manual/example-fleet.ts";
 import { seriousFaults } from "../../support/browser/accessibility.ts";
 import { Browser } from "../../support/browser/browser.ts";
 import { fakeAgent, recordingLog } from "../../support/fake-agent.ts";
@@ -65,6 +66,28 @@ async function inspect(name: string): Promise<void> {
 const three = ["h1", "h2", "h3"];
 
 describe("the status page", () => {
+  it("draws the load of the last hour or day, and sorts by it", async () => {
+    const fleet = await serveExampleFleet(testDirectory());
+    const server = await servePage(() => fleet.socketPath);
+    onTestFinished(async () => {
+      await browser.go("about:blank");
+      await server.close();
+      await fleet.close();
+    });
+    await browser.go(`${server.url}?guests=-Disk`);
+    expect(await names()).toEqual(["db1", "mail", expect.stringMatching(/^web/), expect.stringMatching(/^web/)]);
+    expect([await count("#guests .graph"), await count("#hosts .graph")]).toEqual([4 * 3, 3 * 4]);
+    expect(await text("#guests tbody tr")).toContain("16GiB\ntakes 12GiB");
+    await inspect("load");
+    await browser.value("document.querySelector('.period a').click()");
+    await browser.until("document.querySelector('#hosts .graph').title.startsWith('CPU in the last day')");
+    await browser.value("document.querySelector('#guests tbody th a').click()");
+    await browser.until("document.querySelectorAll('#guest .graph').length === 4");
+    expect(await text("#guest")).toContain("Load in the last day");
+    await inspect("load-of-guest");
+    expect(browser.complaints).toEqual([]);
+  });
+
   it("shows a failover live, and afterward lists its events", async () => {
     const fleet = await startLiveFleet(4);
     onTestFinished(() => fleet.down());

@@ -78,6 +78,7 @@ export const agentLayers: readonly string[] = [
   "migration",
   "converge",
   "status",
+  "load",
   "notify",
   "operations",
   "commands",

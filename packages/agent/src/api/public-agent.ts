@@ -18,7 +18,7 @@ export function publicAgent(agent: RunningAgent, self: string): RunningAgent {
     known.set(event, worded);
     return worded;
   };
-  const { jobs, details } = agent;
+  const { jobs, details, load, loadSampler } = agent;
   return {
     snapshot: () => publicSnapshot(agent.snapshot()),
     events: (sinceId, sinceMs) => agent.events(sinceId, sinceMs).map(eventOf),
@@ -35,6 +35,8 @@ export function publicAgent(agent: RunningAgent, self: string): RunningAgent {
       },
     }),
     ...(details && { details }),
+    ...(load && { load }),
+    ...(loadSampler && { loadSampler }),
     moves: { call: refuse },
     operate: refuse,
     reload: refuse,

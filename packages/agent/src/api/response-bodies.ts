@@ -10,6 +10,7 @@ import type { PeerFenceResponse } from "@berth/records/replicas/replica-keeper";
 import type { JobPlan } from "../commands/job-plan.ts";
 import type { Attachment, ConsoleReply } from "../guests/console/console-calls.ts";
 import type { GuestCall, GuestDetails, GuestResponse, Hardware, SnapshotItem } from "../guests/guest-calls.ts";
+import type { GuestLoadItem, HostLoadItem, LoadList } from "../load/load-items.ts";
 import type { CallResponse, MoveItem, MovePlan } from "../migration/calls.ts";
 import type { Plan } from "../operations/check-request.ts";
 import type { Command } from "../operations/command-table.ts";
@@ -45,6 +46,7 @@ export interface ResponseBodies {
   PromiseList: Envelope<status.PromiseItem>;
   PeerList: Envelope<status.PeerItem>;
   HoldList: HoldList;
+  LoadList: LoadList;
   ExplanationList: Envelope<status.ExplanationItem>;
   EventList: Envelope<status.EventItem>;
   IncidentList: Envelope<site.IncidentItem>;
@@ -130,6 +132,8 @@ export interface Components extends Omit<ResponseBodies, "JobPlan"> {
   Replication: status.ReplicationItem;
   Host: status.HostItem;
   HostDescription: HostDescription;
+  HostLoad: HostLoadItem;
+  GuestLoad: GuestLoadItem;
   Store: status.StoreItem;
   Network: status.NetworkItem;
   NetworkDescription: NetworkDescription;

@@ -1,7 +1,7 @@
 /**
  * The routes of the API; `npm run reference` generates the manual's table from them. A GET is served from one snapshot
- * and waits for no hypervisor or peer, so status works while both are unreachable. Only the details of guests and
- * the progress of jobs are fetched, for a limited time.
+ * and waits for no hypervisor or peer, so status works while both are unreachable. Only the details of guests, the
+ * load and the progress of jobs are fetched, for a limited time.
  */
 
 import { requireTrialHost, signRequestSchema } from "@berth/host-policy/rollout/sign-request";
@@ -33,6 +33,7 @@ import { followEvents } from "./follow-events.ts";
 import { guestRoutes } from "./guest-routes.ts";
 import { send } from "./http-connection.ts";
 import { jobRoutes } from "./job-routes.ts";
+import { loadRoutes } from "./load-routes.ts";
 import { requireAllowed } from "./operator-rights.ts";
 import { assetNames, sendPage } from "./page/serve-page.ts";
 import { poolRoutes } from "./pool-routes.ts";
@@ -245,6 +246,7 @@ export const routes: readonly Route[] = [
   moveCommand("cancel", "cancel-move", "cancels a migration"),
   ...consoleRoutes,
   ...guestRoutes,
+  ...loadRoutes,
   ...jobRoutes,
   ...poolRoutes,
   ...backupRoutes,

@@ -2,6 +2,7 @@ import { backupCalls } from "../commands/backups/backup-calls.ts";
 import { guestCalls } from "../guests/guest-calls.ts";
 import { inspectionCalls } from "../guests/inspection-calls.ts";
 import { jobCalls } from "../jobs/engine/job-calls.ts";
+import { loadCalls } from "../load/load-calls.ts";
 import { moveCalls } from "../migration/calls.ts";
 import { signingCalls } from "../operations/policy-signing.ts";
 import { orderCalls } from "../operations/remote-commands.ts";
@@ -19,4 +20,5 @@ export const agentCalls = {
   ...signingCalls,
   ...backupCalls,
   ...jobCalls,
+  ...loadCalls,
 };

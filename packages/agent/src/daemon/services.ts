@@ -38,6 +38,8 @@ import { HostHypervisors } from "../guests/host-hypervisors.ts";
 import { repairKnownTypes } from "../guests/known-types.ts";
 import { OwnStarts } from "../guests/own-starts.ts";
 import { createJobServices } from "../jobs/engine/job-services.ts";
+import { FleetLoad } from "../load/fleet-load.ts";
+import { LoadSampler } from "../load/load-sampler.ts";
 import { MembershipManager } from "../membership/membership-manager.ts";
 import { MigrationService } from "../migration/migration-service.ts";
 import { Notifier } from "../notify/notifier.ts";
@@ -113,10 +115,13 @@ export type Services = ReturnType<typeof createServices>;
 export function createServices(resources: Resources, source: SnapshotSource) {
   const base = withStatus(withGuests(withFleet(withState(resources))));
   const maintenance = new MaintenanceCheck(base, source);
+  const load = new FleetLoad(base);
   const commands = {
     ...base,
+    load,
+    loadSampler: new LoadSampler(base),
     consoles: new Consoles(base),
-    operations: new Operations({ ...base, maintenance }, source),
+    operations: new Operations({ ...base, maintenance, load }, source),
     notifier: new Notifier(base, source),
     policySigning: new PolicySigning(base, source),
     guestTasks: new GuestTasks(base),
@@ -188,6 +193,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     new FleetPowerOff(services),
     maintenance,
     services.notifier,
+    services.loadSampler,
     lag,
     health,
     diskSpace,

@@ -10,6 +10,7 @@ import type { StartCheck } from "@berth/records/start/start-check";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import type { Caller } from "../core/rpc.ts";
+import type { FleetLoad } from "../load/fleet-load.ts";
 import type { CallRequest, moveCalls } from "../migration/calls.ts";
 import type { MoveRequests } from "../migration/source/move-requests.ts";
 import type { AgentSnapshot, RolloutSnapshot } from "../status/agent-snapshot.ts";
@@ -33,6 +34,7 @@ export interface OperationsDependencies extends GuestPowerDependencies {
   readonly protocol: { handle(event: HostEvent): void; stored(): Promise<boolean> };
   readonly startCheck: Pick<StartCheck, "accept">;
   readonly maintenance?: Pick<MaintenanceCheck, "onRequest">;
+  readonly load?: Pick<FleetLoad, "measured">;
   readonly rpc: Caller<typeof moveCalls & typeof orderCalls>;
   readonly moves: {
     readonly departures: { readonly requests: Pick<MoveRequests, "start" | "cancel" | "cancelDrain"> };
@@ -60,6 +62,7 @@ export class Operations {
     operate: (request) => this.submit(request),
     snapshot: async () => this.#source.snapshot(),
     books: async () => this.#source.snapshot().books?.() ?? { hosts: [], guests: [] },
+    measuredLoad: async () => this.#deps.load?.measured(this.#source.snapshot()),
     move: async (host, call, body) => {
       authoriseCallTo(host, this.#source.snapshot());
       if (call === "plan") return this.#deps.rpc.call(host, "plan", body as CallRequest<"plan">) as never;

@@ -2,7 +2,7 @@
  * Commands that plan migrations and then execute several simpler commands. They run in the agent, so they complete even
  * if the client disconnects.
  */
-import { balance, type PlacementSnapshot } from "@berth/claims";
+import { balance, type MeasuredLoad, type PlacementSnapshot } from "@berth/claims";
 import type { MovePlan } from "../migration/calls.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import type { OperationRequest, Plan } from "./check-request.ts";
@@ -17,6 +17,7 @@ export interface WorkflowPort extends MovePort {
   check(request: OperationRequest): Promise<Plan>;
   snapshot(): Promise<AgentSnapshot>;
   books(): Promise<PlacementSnapshot>;
+  measuredLoad(): Promise<MeasuredLoad | undefined>;
 }
 
 type Request = Omit<OperationRequest, "command"> & { readonly operator: string };
@@ -77,14 +78,13 @@ async function runBalance(port: WorkflowPort, command: CommandOf<"balance">, req
 
 /** A guest that cannot move is pinned and the plan is recomputed, so that other guests move instead. */
 async function chooseMoves(port: WorkflowPort, boot: boolean) {
+  const measured = await port.measuredLoad();
   const books = await port.books();
   const staying: MovePlan[] = [];
   for (;;) {
     const pinned = new Set(staying.map(({ guest }) => guest));
-    const wanted = balance({
-      ...books,
-      guests: books.guests.map((one) => (pinned.has(one.guest) ? { ...one, isPinned: true } : one)),
-    });
+    const guests = books.guests.map((one) => (pinned.has(one.guest) ? { ...one, isPinned: true } : one));
+    const wanted = balance({ ...books, guests }, measured);
     const moves = await planMoves(port, wanted);
     const unable = moves.filter((move) => !mayBalance(move, boot));
     if (unable.length === 0) {

@@ -5,6 +5,7 @@ import { fakeAgent } from "../../../../test/support/fake-agent.ts";
 import { buildSnapshot } from "../../../../test/support/snapshot-builder.ts";
 import { createAgentMetrics } from "../../src/api/agent-metrics.ts";
 import { pageFacts } from "../../src/api/page/page-facts.ts";
+import { noLoad } from "../../src/api/page/recent-load.ts";
 import { statusPage } from "../../src/api/page/status-page.ts";
 import { sharedReplicas } from "../../src/doctor/storage-advice.ts";
 import { describeResource } from "../../src/status/views/describe.ts";
@@ -65,6 +66,7 @@ it("shows the progress of a resync on a third host", async () => {
     status: statusItem(snapshot, []),
     query: new URLSearchParams(),
     details: new Map(),
+    load: noLoad,
   });
   const page = statusPage(facts, { style: "", script: "" });
   expect(page).toMatch(/>r0<.*aria-valuenow="40".*>resyncing, 40%</);

@@ -68,6 +68,7 @@ async function rebalance(options: Options, session: Session): Promise<void> {
 
 const help = `
 Guests do not move back automatically after maintenance. This lists the moves that even out assigned memory and guest
-counts, then performs them by live migration. No guest is restarted without --boot. Held hosts and guests are skipped;
-while the fleet is held, the command is refused (exit code 6).
+counts, and that relieve a host whose CPUs have been over 80% busy for 15 minutes. It then performs them by live
+migration. No guest is restarted without --boot. Held hosts and guests are skipped; while the fleet is held, the command
+is refused (exit code 6).
 `;

@@ -6,6 +6,7 @@ import { diskHost, statPaths } from "@berth/storage";
 import type { Connection, Domain, DomainLifecycleEvent, Network } from "node-libvirt";
 import type { GuestProbes } from "../guest-probes.ts";
 import type {
+  GuestCounters,
   Hypervisor,
   LifecycleEvent,
   PollOptions,
@@ -21,6 +22,7 @@ import { readDomainStates, readStatesOf } from "./domain-states.ts";
 import { DomainStops } from "./domain-stops.ts";
 import { hideExposedSecrets } from "./exposed-secrets.ts";
 import { GuestClocks } from "./guest-clocks.ts";
+import { GuestCounterReader } from "./guest-counters.ts";
 import { HaltedGuests } from "./halted-guests.ts";
 import { needsEfi } from "./image-firmware.ts";
 import { Launches } from "./launches.ts";
@@ -91,6 +93,7 @@ class LibvirtHypervisor implements Hypervisor {
   readonly #changes: LibvirtChanges;
   readonly #halts: HaltedGuests;
   readonly #clocks: GuestClocks;
+  readonly #counters: GuestCounterReader;
   readonly #xmlReader: DefinitionXmlReader;
   readonly #listeners = new Set<(event: LifecycleEvent) => void>();
   #alive = true;
@@ -110,6 +113,7 @@ class LibvirtHypervisor implements Hypervisor {
     this.#reads = deps.reads;
     this.#changes = new LibvirtChanges({ stops: this.#stops }, { uri: this.uri });
     this.#halts = new HaltedGuests(this.uri);
+    this.#counters = new GuestCounterReader(this.uri);
     this.#clocks = new GuestClocks({ reads: this.#reads, open: () => connect(this.uri) });
     if (this.uri.startsWith("qemu")) this.guestProbes = new LibvirtGuestProbes(this.#reads, () => connect(this.uri));
     if (this.uri.startsWith("qemu"))
@@ -286,6 +290,10 @@ class LibvirtHypervisor implements Hypervisor {
 
   writtenBytes(name: string): Promise<number | undefined> {
     return writtenBytes(this.uri, name);
+  }
+
+  guestCounters(domains: readonly ObservedDomain[]): Promise<ReadonlyMap<string, GuestCounters>> {
+    return this.#counters.read(domains);
   }
 
   reboot(name: string, force: boolean): Promise<void> {

@@ -90,6 +90,7 @@ export const agentFileShape = {
     .refine((seconds) => seconds === 0 || seconds >= 3, "at least 3 seconds are needed, or 0 for never")
     .optional(),
   balance: z.enum(["manual", "auto"]).optional(),
+  sample_load: z.boolean().optional(),
   memory_overcommit: z.number().positive().max(1000).optional(),
 };
 
@@ -129,6 +130,7 @@ export function toAgentConfig(content: AgentFileContent): PartialAgentConfig {
     powerUpWaitSeconds: content.power_up_wait,
     storageFailoverSeconds: content.storage_failover_after,
     balance: content.balance,
+    sampleLoad: content.sample_load,
     memoryOvercommit: content.memory_overcommit,
     parallelStarts: content.parallel_starts,
   };

@@ -79,6 +79,8 @@ export interface AgentConfig {
   readonly notify?: NotifyConfig;
   /** With `auto`, an overloaded host migrates guests away. @default manual */
   readonly balance: "manual" | "auto";
+  /** Measure the load of this host and its guests once a minute. @default true */
+  readonly sampleLoad: boolean;
   readonly moves: MoveSettings;
 }
 
@@ -134,6 +136,7 @@ export function defaultAgentConfig(runDir = "/run/berth"): AgentConfig {
     shutdownGraceSeconds: 600,
     fleetPoweroff: true,
     balance: "manual",
+    sampleLoad: true,
     moves: defaultMoveSettings,
   };
 }

@@ -50,6 +50,7 @@ fleet_poweroff: false
 sign_for_members: true
 notify: { mail: root, command: /bin/page "on call" }
 balance: auto
+sample_load: false
 `,
   );
   const { config, agent } = await readAgentConfig({ file, env: {} });
@@ -98,6 +99,7 @@ balance: auto
     signForMembers: true,
     notify: { mail: ["root"], command: ["/bin/page", "on call"] },
     balance: "auto",
+    sampleLoad: false,
   });
 });
 

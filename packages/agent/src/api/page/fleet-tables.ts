@@ -6,6 +6,7 @@ import type { HostItem } from "../../status/items/status-items.ts";
 import { jobOperation } from "../../status/views/operations.ts";
 import { actionSlot, bar, label, type Tone } from "./components.ts";
 import { compareNames, type DataTable } from "./data-table.ts";
+import { graph, loadColumn } from "./load-graphs.ts";
 import { counted, html, type Part } from "./markup.ts";
 import { type PageFacts, usageOf } from "./page-facts.ts";
 
@@ -18,26 +19,42 @@ function spaceCell(size: number | null, free: number | null): Part {
 }
 
 export function hostTable(facts: PageFacts): DataTable<HostItem> {
-  const { status, copies } = facts;
+  const { status, copies, load } = facts;
   const byHost = Map.groupBy(
     copies.filter(({ state }) => state !== "off"),
     ({ host }) => host,
   );
   const count = ({ name }: HostItem) => byHost.get(name)?.length ?? 0;
   /** The share of the host's CPUs that its guests use, or -1 unless that of each guest is known. */
-  const load = ({ name, cpus, state }: HostItem) => {
+  const guestShare = ({ name, cpus, state }: HostItem) => {
     const uses = (byHost.get(name) ?? []).map((copy) => usageOf(copy, facts));
     if (!cpus || state !== "up" || uses.some((use) => use?.cpu_percent === undefined)) return -1;
     return uses.reduce((sum, use) => sum + (use?.cpu_percent ?? 0) * (use?.vcpus ?? 0), 0) / cpus / 100;
   };
-  const cpuCell = (host: HostItem) => {
-    const cpus = counted(host.cpus ?? 0, "CPU");
-    return (
-      host.hypervisor &&
-      host.cpus !== null &&
-      (load(host) < 0 ? cpus : bar(load(host), `guests use ${Math.round(100 * load(host))}% of ${cpus}`))
-    );
+  const measured = ({ name, state }: HostItem) => {
+    const latest = state === "up" ? load.hosts.get(name) : undefined;
+    const capacities = { memory_used_bytes: latest?.memory_bytes ?? undefined };
+    return { latest, series: latest && load.hostSeries.get(name), capacities };
   };
+  /** The busy share of the host's CPUs, or -1 if the host has not measured it. */
+  const busy = (host: HostItem) => {
+    const { cpus, cpus_used: used } = measured(host).latest ?? {};
+    return cpus && typeof used === "number" ? used / cpus : -1;
+  };
+  const cpuCell = (host: HostItem) => {
+    if (!host.hypervisor || host.cpus === null) return undefined;
+    const { latest, series } = measured(host);
+    const cpus = latest?.cpus ?? host.cpus;
+    const text = (share: number) => `${Math.round(100 * share)}% of ${counted(cpus, "CPU")}`;
+    if (busy(host) >= 0)
+      return html`${graph(series, "cpus_used", load.period, cpus)}<small>${text(busy(host))}</small>`;
+    return guestShare(host) < 0 ? counted(cpus, "CPU") : bar(guestShare(host), `guests use ${text(guestShare(host))}`);
+  };
+  const loadColumns = [
+    loadColumn("memory_used_bytes", load.period, measured, "Memory in use"),
+    loadColumn("disk_bytes_per_second", load.period, measured),
+    loadColumn("network_bytes_per_second", load.period, measured),
+  ];
   return {
     id: "hosts",
     rows: status.hosts.toSorted(
@@ -60,12 +77,13 @@ export function hostTable(facts: PageFacts): DataTable<HostItem> {
         value: count,
         cell: (host) => host.hypervisor && (host.state === "up" ? count(host) : "unknown"),
       },
-      { title: "CPU", value: load, cell: cpuCell },
+      { title: "CPU", value: (host) => (busy(host) < 0 ? guestShare(host) : busy(host)), cell: cpuCell },
       {
         title: "Memory",
         value: (host) => usedShare(host.memory_bytes, host.memory_free_bytes),
         cell: (host) => host.state === "up" && spaceCell(host.memory_bytes, host.memory_free_bytes),
       },
+      ...(load.hosts.size === 0 ? [] : loadColumns),
     ],
     actions: ({ name, hypervisor, state, draining }) =>
       actionSlot(name, [hypervisor && state === "up" && (draining ? "Undrain" : "Drain")]),

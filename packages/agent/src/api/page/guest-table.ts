@@ -5,6 +5,7 @@ import type { GuestItem } from "../../status/items/status-items.ts";
 import { memoizePerSnapshot } from "../../status/views/memoize.ts";
 import { actionSlot, bar, label, type Tone } from "./components.ts";
 import { compareNames, type DataTable, linkTo } from "./data-table.ts";
+import { graph, loadColumn, type Measured } from "./load-graphs.ts";
 import { counted, html, type Part } from "./markup.ts";
 import { isOffOnPurpose, type PageFacts, usageOf } from "./page-facts.ts";
 
@@ -34,7 +35,7 @@ const byUrgency = memoizePerSnapshot((copies: readonly GuestItem[]) =>
 
 /** Unless the user sorts the table, guests in trouble come first, so that they are on its first page. */
 export function guestTable(facts: PageFacts): DataTable<GuestItem> {
-  const { query, survival } = facts;
+  const { query, survival, load } = facts;
   const failover = (copy: GuestItem) => {
     const found = survival.get(copy);
     return found && { tone: protection[found.verdict][0], word: protection[found.verdict][1], reason: found.reason };
@@ -65,6 +66,9 @@ export function guestTable(facts: PageFacts): DataTable<GuestItem> {
         value: (copy) => usageOf(copy, facts)?.memory_bytes ?? -1,
         cell: (copy) => memoryCell(copy, facts),
       },
+      ...(load.hosts.size === 0 ? [] : (["disk_bytes_per_second", "network_bytes_per_second"] as const)).map((field) =>
+        loadColumn(field, load.period, (copy: GuestItem) => measuredOf(copy, facts)),
+      ),
       { title: "Address", value: ({ addresses = [] }) => addresses.join(" "), cell: ({ addresses }) => addresses?.[0] },
     ],
     actions: (copy) =>
@@ -107,17 +111,30 @@ function backupColumn({ guests }: BackupStatus, nowMs: number): DataTable<GuestI
   };
 }
 
+export function measuredOf(copy: GuestItem, facts: PageFacts): Measured {
+  const { vcpus, memory_bytes } = usageOf(copy, facts) ?? {};
+  const latest = facts.load.guests.get(copy.name);
+  return {
+    latest: copy.state === "off" ? undefined : latest,
+    series: facts.load.guestSeries.get(copy.name),
+    capacities: { cpus_used: vcpus, memory_used_bytes: memory_bytes },
+  };
+}
+
 function cpuCell(copy: GuestItem, facts: PageFacts): Part {
   const { vcpus, cpu_percent: busy } = usageOf(copy, facts) ?? {};
   if (vcpus === undefined) return undefined;
-  return busy === undefined ? counted(vcpus, "CPU") : bar(busy / 100, `${busy}% of ${counted(vcpus, "CPU")}`);
+  if (busy === undefined) return counted(vcpus, "CPU");
+  const text = `${busy}% of ${counted(vcpus, "CPU")}`;
+  const picture = graph(measuredOf(copy, facts).series, "cpus_used", facts.load.period, vcpus);
+  return picture ? html`${picture}<small>${text}</small>` : bar(busy / 100, text);
 }
 
 function memoryCell(copy: GuestItem, facts: PageFacts): Part {
   const { memory_bytes: size, memory_used_bytes: used } = usageOf(copy, facts) ?? {};
   if (size === undefined) return undefined;
   // This is no bar, because a guest's cache fills its process however idle the guest is.
-  return html`${formatBytes(size)}<small>${used !== undefined && `takes ${formatBytes(used)} of its host`}</small>`;
+  return html`${formatBytes(size)}${used !== undefined && html` <small class="below">takes ${formatBytes(used)}</small>`}`;
 }
 
 /** The actions that apply to a guest as it is now. The dry run of each still decides. */

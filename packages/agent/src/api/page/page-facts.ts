@@ -7,6 +7,7 @@ import type { JobItem } from "../../status/items/job-items.ts";
 import type { EventItem, ExplanationItem, FindingItem, GuestItem, PeerItem } from "../../status/items/status-items.ts";
 import type { StatusWithFindings } from "../../status/views/status-item.ts";
 import { type Survival, survivalOf } from "../../status/views/survival.ts";
+import type { PageLoad } from "./recent-load.ts";
 
 export interface PageInput {
   readonly status: StatusWithFindings;
@@ -19,6 +20,7 @@ export interface PageInput {
   readonly query: URLSearchParams;
   readonly jobs: readonly JobItem[];
   readonly details: ReadonlyMap<string, DetailsItem>;
+  readonly load: PageLoad;
   /** The events of all hosts that concern a guest, oldest first. */
   readonly eventsOf: (guest: string) => readonly EventItem[];
 }

@@ -13,6 +13,7 @@ import { selectRows } from "./data-table.ts";
 import { guestTable } from "./guest-table.ts";
 import { pageScript, pageStyleGzip } from "./page-assets.ts";
 import { type PageFacts, type PageInput, pageFacts } from "./page-facts.ts";
+import { noLoad, RecentLoad } from "./recent-load.ts";
 import { RecentOutages } from "./recent-outages.ts";
 import { statusPage } from "./status-page.ts";
 
@@ -30,6 +31,7 @@ const detailedMax = 100;
 
 /** The socket and the port have different views of the agent, and so of its events. */
 const recentOutages = memoizePerSnapshot((_agent: RunningAgent) => new RecentOutages());
+const recentLoad = memoizePerSnapshot((load: NonNullable<RunningAgent["load"]>) => new RecentLoad(load));
 
 const style = `page-${digest(pageStyleGzip)}.css`;
 const script = `page-${digest(pageScript)}.js`;
@@ -74,15 +76,29 @@ async function styleSheet(isCompressed: boolean): Promise<Buffer> {
 
 async function collectFacts(agent: RunningAgent, query: URLSearchParams): Promise<PageFacts> {
   const snapshot = agent.snapshot();
-  const facts = pageFacts(pageInput(agent, snapshot, query));
-  const isSortedByUse = /CPU|Memory/.test(query.get("guests") ?? "") || query.get("hosts")?.endsWith("CPU");
-  const needsAll = isSortedByUse || facts.copies.length <= detailedMax;
-  const copies = needsAll ? facts.copies : selectRows(guestTable(facts), query).shown;
+  const period = query.get("graphs") === "day" ? "day" : "hour";
+  const loadOf = async (guests: readonly string[]) =>
+    agent.load ? recentLoad(agent.load).of(snapshot, period, guests, patience.waitMs) : noLoad;
   const selected = guestItemsByName(snapshot).get(query.get("guest") ?? "") ?? [];
-  const names = new Set([...copies, ...selected].map(({ name }) => name));
-  const maxAgeMs = names.size > detailedMax ? 2 * patience.maxAgeMs : patience.maxAgeMs;
-  const details = (await agent.details?.of([...names], snapshot, { ...patience, maxAgeMs })) ?? [];
-  return { ...facts, details: new Map(details.map((each) => [each.name, each])) };
+  const namesOf = (copies: PageFacts["copies"]) => [...new Set([...copies, ...selected].map(({ name }) => name))];
+  const shown = (facts: PageFacts) => namesOf(selectRows(guestTable(facts), query).shown);
+  const detailsOf = async (names: readonly string[]) => {
+    const maxAgeMs = names.length > detailedMax ? 2 * patience.maxAgeMs : patience.maxAgeMs;
+    const details = (await agent.details?.of(names, snapshot, { ...patience, maxAgeMs })) ?? [];
+    return new Map(details.map((each) => [each.name, each]));
+  };
+  const order = query.get("guests") ?? "";
+  let facts = pageFacts(pageInput(agent, snapshot, query));
+  // What the guests are sorted by must be known for all of them, before it is known which ones are shown.
+  if (/Disk|Network/.test(order)) facts = { ...facts, load: await loadOf([]) };
+  if (/CPU|Memory/.test(order)) facts = { ...facts, details: await detailsOf(namesOf(facts.copies)) };
+  const names = shown(facts);
+  const needsAll = facts.copies.length <= detailedMax || query.get("hosts")?.endsWith("CPU");
+  const [load, details] = await Promise.all([
+    loadOf(names),
+    facts.details.size > 0 ? facts.details : detailsOf(needsAll ? namesOf(facts.copies) : names),
+  ]);
+  return { ...facts, load, details };
 }
 
 function pageInput(agent: RunningAgent, snapshot: AgentSnapshot, query: URLSearchParams): PageInput {
@@ -92,6 +108,7 @@ function pageInput(agent: RunningAgent, snapshot: AgentSnapshot, query: URLSearc
     query,
     jobs: agent.jobs?.list.known() ?? snapshot.jobs ?? [],
     details: new Map(),
+    load: noLoad,
     eventsOf: (guest) =>
       withPeerEvents(
         events.filter((event) => event.guest === guest),

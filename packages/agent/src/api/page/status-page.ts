@@ -8,6 +8,7 @@ import { type DataTable, dataTable } from "./data-table.ts";
 import { hostTable, operationTable, poolTable } from "./fleet-tables.ts";
 import { guestPanel } from "./guest-panel.ts";
 import { guestTable } from "./guest-table.ts";
+import { periodChoice } from "./load-graphs.ts";
 import { html, sprite } from "./markup.ts";
 import type { PageFacts } from "./page-facts.ts";
 import { connectivity, pendingChanges, recentIncidents, replication } from "./side-sections.ts";
@@ -33,7 +34,7 @@ ${sprite}<header><div id="top" data-part><h1 class="pf-v6-c-title pf-m-2xl">Flee
 <form role="search"><span class="pf-v6-c-form-control"><input name="search" type="search" value="${query.get("search") ?? ""}" placeholder="Search all tables" aria-label="Search all tables" autocomplete="off" spellcheck="false"></span></form>
 <p id="fresh" class="pf-v6-c-alert pf-m-danger pf-m-inline" role="alert"></p></header>
 <main>${verdict(facts)}${findingList(facts)}
-<div class="columns">${guestPanel(facts)}<div class="stack">${card("guests", "Guests", dataTable(guestTable(facts), query), actionSlot("guest", ["Create", "Former guests"]))}
+<div class="columns">${guestPanel(facts)}<div class="stack">${card("guests", "Guests", dataTable(guestTable(facts), query), [periodChoice(facts), actionSlot("guest", ["Create", "Former guests"])])}
 ${section("Hosts", hostTable(facts))}${section("Pools", poolTable(facts))}${section("Jobs and operations", operationTable(facts))}
 ${recentIncidents(facts)}${replication(facts)}${pendingChanges(facts)}${connectivity(facts)}</div></div></main>
 <footer><small>Berth ${release}. <code>berth status</code> on this host shows the same information.</small></footer>
