@@ -100,6 +100,12 @@ it("the check rejects an unknown field, a missing field, a wrong type and an und
   expect(contract.problems(call, { ...response, status: 202 }).join()).toContain("the document has no");
 });
 
+it("reports the load of the hosts with guests, for at most a day", async () => {
+  const { hosts, period_seconds } = await succeeded(get("/v1/load?minutes=1440", "nas"));
+  expect([period_seconds, ...hosts.map(({ name }: { name: string }) => name)]).toEqual([86_400, "h1", "h2"]);
+  expect(await refusal(get("/v1/load?minutes=1441"))).toMatch(/^400 OPERATION_INVALID/);
+});
+
 it("describes holds, stops, cordons and the state that they cause", async () => {
   await succeeded(post("/v1/operate", { kind: "stop", guest: "web2", seconds: 3_600, operator }));
   await succeeded(post("/v1/orders", { host: "h2", operator, command: { kind: "cordon" } }));

@@ -98,7 +98,10 @@ function cpuMeasure(cpu: CpuLedger): Measure {
   return {
     level,
     isOver: ({ of }) => cpu.isOverloaded(of.host),
-    allows: (guest, from, to) => cpu.mayRelieve(guest.guest, from.of.host) && level(to, guest) < relievingBelow,
+    allows: (guest, from, to) =>
+      cpu.mayRelieve(guest.guest, from.of.host) &&
+      level(to, guest) < relievingBelow &&
+      !cpu.wouldOverload(guest.guest, to.of.host),
     why: ({ of }) =>
       `the CPUs of ${of.host} have been over ${percent(overloadedAbove)} busy for ${busyMinutes} minutes`,
   };

@@ -39,6 +39,8 @@ export interface MeasuredLoad {
 
 interface Account {
   readonly cpus: number;
+  /** The guests of such a host may have wanted more than they got, and would use what a move frees. */
+  readonly wasOverloaded: boolean;
   /** The CPUs in use in the idlest minute, or 0 unless every minute was measured. */
   lowest: number;
   /** The mean, or the last minute if that was busier. */
@@ -57,7 +59,8 @@ export class CpuLedger {
       if (known.length === 0) continue;
       const mean = known.reduce((sum, each) => sum + each, 0) / known.length;
       const lowest = known.length < busyMinutes ? 0 : Math.min(...known);
-      this.#accounts.set(host, { cpus, lowest, expected: Math.max(mean, known.at(-1) ?? 0) });
+      const expected = Math.max(mean, known.at(-1) ?? 0);
+      this.#accounts.set(host, { cpus, lowest, expected, wasOverloaded: lowest / cpus > overloadedAbove });
     }
     // The measurements do not show a move that has just ended or is in progress.
     for (const { guest, host } of placed) {
@@ -84,7 +87,8 @@ export class CpuLedger {
   }
 
   wouldOverload(guest: GuestId, host: HostId): boolean {
-    return this.#used(guest) >= idleBelow && (this.busy(host, guest) ?? 0) > overloadedAbove;
+    if (this.#used(guest) < idleBelow) return false;
+    return this.#accounts.get(host)?.wasOverloaded === true || (this.busy(host, guest) ?? 0) > overloadedAbove;
   }
 
   move(guest: GuestId, from: HostId, to: HostId): void {
