@@ -62,7 +62,7 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
   "host holds": `record:holds`,
   "work in progress": `
     advertiser#toAdvertise agent-watch#pinging agent-watch#restarted agent-watch#waiting agent-watch#watched
-    arrivals#last guest-networks#withAgent
+    arrivals#last cpu-ledger#accounts guest-networks#withAgent recent-load#guests
     attempt#proposals attempt#toAccept attempt#toPrepare claimant#attemptByRegister claimant#conflicts
     claimant#failures confirmations#contested context#awaitedHosts context#moving dead-man#frozen dead-man#watched
     holdback#bystanders holdback#freezing holdback#guests

@@ -7,6 +7,7 @@ import type { HostContext } from "../core/host-context.ts";
 import type { Caller } from "../core/rpc.ts";
 import type { Service } from "../core/service.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
+import { managedUri } from "../guests/managed-guests.ts";
 import { type HostCounters, readHostCounters } from "./host-counters.ts";
 import type { loadCalls, SeriesReport, UsageReport } from "./load-calls.ts";
 import { LoadHistory, minutesPerDay, type Sample } from "./load-history.ts";
@@ -73,6 +74,8 @@ export class LoadSampler implements Service {
     const active = domains.isReachable ? [...domains.byName.values()].filter(({ state }) => isActive(state)) : [];
     const guests = new Map<GuestId, GuestReading>();
     for (const [uri = "", ofUri] of Map.groupBy(active, ({ name }) => domains.uris.get(name))) {
+      // Cloud guests use nothing of the host that manages them.
+      if (uri === managedUri) continue;
       // The polls report a hypervisor that cannot be reached.
       const hypervisor = await hypervisors.calm(uri).catch(() => undefined);
       const found = await hypervisor?.guestCounters?.(ofUri);

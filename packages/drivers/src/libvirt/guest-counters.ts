@@ -36,7 +36,10 @@ export class GuestCounterReader {
     this.#processes = new Map(
       domains.map(({ name, uuid, run }) => {
         const known = this.#processes.get(uuid);
-        return [uuid, known && known.run === run ? known : { run, process: guestProcess({ guest: name, uuid }) }];
+        return [
+          uuid,
+          known?.process && known.run === run ? known : { run, process: guestProcess({ guest: name, uuid }) },
+        ];
       }),
     );
     const found = new Map(domains.map(({ name, uuid }) => [name, processCounters(this.#processes.get(uuid)?.process)]));
