@@ -34,6 +34,25 @@ test("a new guest boots with its MAC address, and a repeated command changes not
   expect(await site.berth("attach db --bridge br0 --mac 52:54:00:0f:00:31 -n")).toContain("also a MAC address of app");
 });
 
+test("a new guest takes a medium while it runs", async () => {
+  await site.site.sh("truncate -s 1M tools.iso; printf '\\1CD001' | dd of=tools.iso bs=2048 seek=16 conv=notrunc");
+  expect(await site.berth(`attach app --cdrom ${nasPath}/tools.iso`)).toContain("This applies now");
+  expect(await site.onHostOf("app", "virsh domblklist app")).toMatch(/sda +\S+tools.iso/);
+  await site.berth("detach app --cdrom");
+});
+
+test("a push warns of a disk that no host has, and of no other", async () => {
+  await site.site.sh("cp base/raw other.raw");
+  const pushWith = async (file: string) => {
+    await site.site.sh("rm -rf /run/site");
+    await site.berth("policy pull /run/site");
+    await site.site.sh(`sed -i s/db-1.raw/${file}/ /run/site/*.cf`);
+    return site.berth("policy push /run/site --dry-run");
+  };
+  expect(await pushWith("crm-1.raw")).toContain(`db gets the disk ${nasPath}/crm-1.raw, which no reachable host has.`);
+  expect(await pushWith("other.raw")).not.toContain("no reachable host has");
+});
+
 test("a link goes down and up while the guest runs", async () => {
   const link = () => site.onHostOf("app", "virsh domif-getlink app 52:54:00:0f:00:31");
   for (const state of ["down", "up"]) {

@@ -5,6 +5,7 @@ import { type Disk, filesOf, type Terms } from "../oracle/model.ts";
 import { foreignVolume } from "../site/share.ts";
 import {
   type Context,
+  hasIds,
   hasPlaceForDisks,
   isFile,
   isHeld,
@@ -119,6 +120,60 @@ export const revertSnapshot: StepKind = {
   },
 };
 
+/** @param only the one disk that moves */
+function moveToPool(only?: string): StepKind {
+  const filesToMove = (at: Situation) =>
+    only ? (termsOf(at).disks.get(only)?.files ?? []) : filesOf(at.model.guest(at.guest));
+  return {
+    ...ofGuest,
+    line: `set {guest} --pool ${only ? `${only}=` : ""}{pool}`,
+    topic: "set --pool",
+    ...(only && { isOffered: hasIds }),
+    handlesData: true,
+    weight: only ? 1.5 : 3,
+    applies: (at) => isPromised(at) && termsOf(at).disks.has(only ?? "vda"),
+    isSensible: (at) =>
+      mayChange(at) &&
+      at.model.guest(at.guest).host !== undefined &&
+      snapshotsOf(at).size === 0 &&
+      !inPool(at, filesToMove(at)),
+    job: ({ guest, pool }) => ({ kind: "set", guest, pool, ...(only && { targets: [only] }) }),
+    effect(at) {
+      const moved = [...termsOf(at).disks].filter(([target]) => at.plan.includes(`disk ${target} moves`));
+      if (only === undefined) at.model.change(at.guest, { buildsDisk: false });
+      for (const [target, disk] of moved) {
+        if (target !== (only ?? target)) throw new Error(`${target} of ${at.guest} has moved too`);
+        at.model.spareDisks.push({ ...disk });
+        Object.assign(disk, { files: [], copiedFrom: undefined });
+        const isInPool = async () => {
+          const [top = ""] = at.site.runningCopy(at.guest)?.disks.get(target)?.files ?? [];
+          return (await at.site.equipment.list()).get(top)?.pool === at.pool;
+        };
+        if (runs(at)) at.expect(`${target} of ${at.guest} is in the pool`, isInPool);
+      }
+    },
+  };
+}
+
+/** A protected guest must refuse whatever would discard its state. The oracle reports any effect. */
+const protectedGuest: StepKind = {
+  line: "protect-and-discard {guest}",
+  topic: "basic",
+  uses: ["set", "delete", "restore", "snapshot revert"],
+  isOffered: hasIds,
+  handlesData: true,
+  weight: 1,
+  applies: (at) => isPromised(at) && at.model.isCalm && !isHeld(at),
+  async procedure({ site, terminal, guest, report }) {
+    await site.must(terminal, `set ${guest} --protect`);
+    for (const line of [`delete ${guest} --disks`, `restore ${guest}`, `snapshot revert ${guest} one`]) {
+      const { output } = await site.berth(terminal, `${line} --yes`);
+      if (!output.includes("is protected")) report("wrong result", `\`berth ${line}\` has ignored the protection`);
+    }
+    return site.berth(terminal, `set ${guest} --no-protect`);
+  },
+};
+
 export const diskSteps: readonly StepKind[] = [
   {
     ...ofGuest,
@@ -141,32 +196,16 @@ export const diskSteps: readonly StepKind[] = [
         at.expect(`${top} has ${mib} MiB`, async () => (await at.site.equipment.sizeOf(top)) === Number(mib) * 2 ** 20);
     },
   },
+  moveToPool(),
+  moveToPool("vdb"),
   {
     ...ofGuest,
-    line: "set {guest} --pool {pool}",
-    topic: "set --pool",
-    handlesData: true,
-    weight: 3,
-    isSensible: (at) =>
-      mayChange(at) &&
-      at.model.guest(at.guest).host !== undefined &&
-      snapshotsOf(at).size === 0 &&
-      !inPool(at, filesOf(at.model.guest(at.guest))),
-    job: ({ guest, pool }) => ({ kind: "set", guest, pool }),
-    effect(at) {
-      const moved = [...termsOf(at).disks].filter(([target]) => at.plan.includes(`disk ${target} moves`));
-      at.model.change(at.guest, { buildsDisk: false });
-      for (const [target, disk] of moved) {
-        at.model.spareDisks.push({ ...disk });
-        Object.assign(disk, { files: [], copiedFrom: undefined });
-        const isInPool = async () => {
-          const [top = ""] = at.site.runningCopy(at.guest)?.disks.get(target)?.files ?? [];
-          return (await at.site.equipment.list()).get(top)?.pool === at.pool;
-        };
-        if (runs(at)) at.expect(`${target} of ${at.guest} is in the pool`, isInPool);
-      }
-    },
+    line: "set {guest} --note $(x)% --label all --priority 70",
+    isOffered: hasIds,
+    weight: 1.5,
+    job: ({ guest }) => ({ kind: "set", guest, note: "$(x)%", labels: ["all"], priority: 70 }),
   },
+  protectedGuest,
   attachNew(""),
   attachNew(" --pool {pool}"),
   {

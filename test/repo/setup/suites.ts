@@ -24,8 +24,8 @@ export const tiers = {
 /** Suites that are too slow for `npm test` or need large packages. Run one with `npm run test:extended -- NAME`. */
 export const extendedSuites: Readonly<Record<string, Suite>> = {
   ansible: {
-    description: "the Ansible playbook on two systemd hosts",
-    files: ["test/platform/deploy/ansible.system.test.ts"],
+    description: "the Ansible playbooks for hosts and for guests, on systemd hosts",
+    files: ["test/platform/deploy/ansible*.system.test.ts"],
     needs: ["libvirt", "systemd-host", "ansible"],
   },
   "backup-contents": {

@@ -4,7 +4,7 @@ import type { GuestPromise } from "@berth/model";
 import { defaultPlannerSettings, volumePath } from "@berth/planner";
 import { canonify, deviceTag, firmwareTag, formatPolicy, quoted, tagValues } from "@berth/policy";
 import { type Appending, freeLabel, selfStarting, shortDigest } from "./generated-policy.ts";
-import { hasLogin, type NewGuest, panicDevice } from "./new-guest-schema.ts";
+import { emptyDrive, hasLogin, type NewGuest, panicDevice } from "./new-guest-schema.ts";
 import { inspectUserData } from "./user-data.ts";
 
 /** Each class with the tags that a release without it would ignore, newest first. */
@@ -26,8 +26,8 @@ export function newGuestPolicy(guest: NewGuest, appending?: Appending): string {
     ...(guest.uefi ? [`${firmwareTag}=efi`, `${deviceTag}=${writeInline(tpmDevice())}`] : []),
     ...(guest.tags ?? []),
   ];
-  // An older release may start the guest without its panic device.
-  const needed = tags.filter((tag) => tag !== `${deviceTag}=${panicDevice}`);
+  // An older release may start the guest without these two devices.
+  const needed = tags.filter((tag) => ![panicDevice, emptyDrive].some((xml) => tag === `${deviceTag}=${xml}`));
   const guard =
     guest.pool !== undefined
       ? guards[0][0]

@@ -3,6 +3,7 @@
  * schema to every job, so it leaves the contents of user data and device XML to the checks of the command.
  */
 
+import { driveDevice, writeInline } from "@berth/domain-xml";
 import {
   addressProblem,
   cacheTag,
@@ -21,6 +22,9 @@ export const guestLimits = { cpusMax: 240, memoryMibMin: 64, mibMax: 64 * 1024 *
 
 /** A kernel reports its panic through this device, which ends the guest as a crash. */
 export const panicDevice = "<panic model='isa'/>";
+
+/** A running guest cannot get a drive, but a medium for one. */
+export const emptyDrive = writeInline(driveDevice("sda"));
 
 export const newGuestName = z
   .string()

@@ -64,7 +64,11 @@ const complete = (request: object, imageBytes = 0) =>
 
 test("a new guest gets the defaults of the command line, but no interface", () => {
   const defaults = { hostClass: "any", cpus: 2, memoryMib: 2048, diskMib: 20_480, user: "berth", keys: [] };
-  expect(complete({})).toEqual({ name: guest, ...defaults, devices: ["<panic model='isa'/>"] });
+  expect(complete({})).toEqual({
+    name: guest,
+    ...defaults,
+    devices: [expect.stringMatching(/^<disk type='file' device='cdrom'>(?!.*<source)/), "<panic model='isa'/>"],
+  });
 });
 
 test("an installer gets a second medium and a tablet, and completing a definition again adds nothing", () => {

@@ -27,8 +27,10 @@ const policy = `bundle agent main {
 body environment_resources app { env_disk => "1024"; }
 body environment_resources db { env_spec => "${xml}"; }`;
 
+type Change = readonly [guest: string, edit: Settings | GuestEdit];
+
 /** Applies the edits in turn, and returns the evaluated promises by name. */
-async function after(...edits: readonly (readonly [guest: string, edit: Settings | GuestEdit])[]) {
+async function after(...edits: Change[]) {
   const directory = testDirectory();
   const [config, entry] = [{ ...defaultConfig, stateDir: directory }, join(directory, "promises.cf")];
   writeFileSync(entry, policy);
@@ -47,7 +49,21 @@ async function after(...edits: readonly (readonly [guest: string, edit: Settings
 
 test("a note with any characters comes back as it was, and changes nothing else", async () => {
   const part = fc.oneof(
-    fc.constantFrom("$(sys.host)", "$\u007bx}", "@(names)", '"', "\\", "%24", "%", "\n", " ", "; }", "#", "\u202e", "\0"),
+    fc.constantFrom(
+      "$(sys.host)",
+      "$\u007bx}",
+      "@(names)",
+      '"',
+      "\\",
+      "%24",
+      "%",
+      "\n",
+      " ",
+      "; }",
+      "#",
+      "\u202e",
+      "\0",
+    ),
     fc.string({ unit: "binary", maxLength: 4 }),
   );
   const notes = fc.array(part, { minLength: 1, maxLength: 6 }).map((parts) => parts.join(""));
@@ -92,7 +108,7 @@ test("a protected guest is not deleted", async () => {
   expect((await after(protect, ["db", { protect: false }], retire)).db?.state).toBe("delete");
 });
 
-test.each<[string, ...Parameters<typeof after>]>([
+test.each<[string, ...Change[]]>([
   ["would then wait for itself", ["app", { after: ["app"] }]],
   ["would then wait for itself", ["app", { after: ["db"] }], ["db", { after: ["app"] }]],
   ['has no guest "mail"', ["app", { after: ["mail"] }]],

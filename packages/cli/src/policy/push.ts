@@ -12,6 +12,7 @@ import type { Session } from "../core/session.ts";
 import { stateDirOf } from "../membership/fleet-options.ts";
 import { noteDiagnostics } from "./findings.ts";
 import { lostUpdates, noteUndone, policyChanges } from "./lost-updates.ts";
+import { warnOfMissingDisks } from "./missing-disks.ts";
 import { loadAndPack } from "./pack.ts";
 import { readBase, sourceOf, writeBase } from "./policy-base.ts";
 import { promiseFindings } from "./promise-findings.ts";
@@ -77,6 +78,7 @@ export async function pushFiles(
       });
     session.note(`warning: ${lost.why}. The push needs --force.`, "yellow");
   }
+  await warnOfMissingDisks([...load.promises, ...load.guarded], options, session);
   const wanted = { ...content, first: options.first, undone };
   if (base === undefined || newest === undefined) return sign(invocation, wanted, session);
   const marked = await withCommandEdits(content, newest, await policyChanges(newest, content, config), {

@@ -4,7 +4,13 @@ import { displayDevices, driveDevice, guestMac, nicDevice, withMedium, writeInli
 import { defaultCloudUser } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
-import { guestProblems, type NewGuest, newGuestFields, panicDevice } from "../../converge/new-guest-schema.ts";
+import {
+  emptyDrive,
+  guestProblems,
+  type NewGuest,
+  newGuestFields,
+  panicDevice,
+} from "../../converge/new-guest-schema.ts";
 import { pathField } from "../guest-command.ts";
 import { interfaceFields } from "../shared/interface-fields.ts";
 
@@ -100,6 +106,7 @@ export function completeGuest(request: NewGuestRequest, id: string, imageBytes: 
   const all = [
     ...stated,
     ...((iso !== undefined || pxe) && lacks("input") ? [tabletDevice] : []),
+    ...(isX86 && !stated.some((xml) => /device=.cdrom|dev=.sda\b/.test(xml)) ? [emptyDrive] : []),
     ...(isX86 && lacks("panic") ? [panicDevice] : []),
   ];
   return {
