@@ -176,15 +176,16 @@ it("restores a deleted guest from its backup", async () => {
 });
 
 it("offers the help desk exactly its tasks, which it can also do in a terminal", async () => {
+  const asSupport = (line: string) => machines.host("h1").run(`su support -c 'berth ${line}'`);
+  expect(asSupport("start web1")).toMatchObject({ status: 0 });
   await logIn(machines.host("h1"), "support");
   await click("#guests tbody a", "web1");
   const offered = `[...${find("#guest")}?.querySelectorAll("[data-actions] button") ?? []].map(({ name }) => name)`;
   await soon(offered).toEqual(["Stop", "Reboot", "Reset", "Console", "Display", "Back up"]);
   await click('#guest [name="Back up"]');
   await proceed(/web1 is backed up/);
-  const asSupport = (line: string) => machines.host("h1").run(`su support -c 'berth ${line}'`);
   expect(asSupport("backup list web1").output).toContain(" full ");
-  for (const line of ["stop web1", "start web1", "reboot web1"]) expect(asSupport(line)).toMatchObject({ status: 0 });
+  for (const line of ["reboot web1", "stop --label public"]) expect(asSupport(line)).toMatchObject({ status: 0 });
   for (const line of ["snapshot create web1 one", "drain", "move web1", "backup verify", "fleet shutdown --dry-run"])
     expect(asSupport(line), line).toMatchObject({ status: 5 });
 });

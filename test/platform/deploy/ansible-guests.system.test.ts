@@ -14,6 +14,7 @@ const list = /```yaml\n(berth_guests:.*?)```/s.exec(manual)?.[1] ?? "";
 it("creates the manual's guest, changes nothing in a second run, and then only what differs", async () => {
   await machines.open(["h1"]);
   const host = machines.host("h1");
+  machines.mountAsNas("h1");
   host.must(`set -e; rm -f /dev/kvm; dpkg -i /share/*.deb; cd /srv/guests; ${createImage}
     install -D key.pub /root/.ssh/id_ed25519.pub; mkdir main; berth fleet init --profile standard`);
   await vi.waitFor(() => host.must("berth pool add main dir:/srv/guests/main"), { timeout: 90_000, interval: 500 });

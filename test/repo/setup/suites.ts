@@ -26,7 +26,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   ansible: {
     description: "the Ansible playbooks for hosts and for guests, on systemd hosts",
     files: ["test/platform/deploy/ansible*.system.test.ts"],
-    needs: ["libvirt", "systemd-host", "ansible"],
+    needs: ["libvirt", "systemd-host", "ansible", "fuse"],
   },
   "backup-contents": {
     description: "the files in a backup through libguestfs, the boot of a backup, and the undoing of a restore",
