@@ -25,7 +25,6 @@ it("berth top finds a busy guest, and berth balance moves it off its host", { ti
   vi.stubEnv("BERTH_TEST_MINUTE_MS", "1000");
   await using fleet = await Fleet.start({
     profile: "lan",
-    witness: "h3",
     berth: false,
     guests: [
       { name: "busy", host: "web", edit: spinning },
@@ -52,6 +51,7 @@ it("berth top finds a busy guest, and berth balance moves it off its host", { ti
   expect(hosts.map(({ name, cpus, guests }) => [name, cpus, guests])).toEqual([
     ["h1", 1, 2],
     ["h2", 8, 1],
+    ["h3", expect.any(Number), 0],
   ]);
   expect(items[0]).toMatchObject({ name: "busy", host: "h1", iops: 0 });
   const writer = items.find(({ name }) => name === "writer");
