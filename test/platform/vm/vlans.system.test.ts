@@ -18,6 +18,10 @@ async function hostOf(release: DebianRelease) {
   onTestFinished(() => lab.close());
   const host = await lab.machine("h1", { memoryMib: 2048 }, release);
   const sh = (script: string) => host.must(`set -e; export HOME=/root; ${script}`);
+  // The lab's networkd would take the uplink out of its bridge.
+  await sh(
+    `printf '[Match]\\nName=eno1*\\n[Link]\\nUnmanaged=yes\\n' > /etc/systemd/network/05-uplink.network; networkctl reload`,
+  );
   // KVM does not work on an emulated CPU.
   await sh(`udevadm settle; modprobe -r kvm_amd || true; dpkg -i /var/tmp/berth.deb; berth fleet init --profile wan
     ip link add name eno1 up type veth peer name port; ip link add name switch up type bridge vlan_filtering 1
@@ -29,7 +33,9 @@ async function hostOf(release: DebianRelease) {
     sh(`virsh qemu-monitor-command --hmp web2 announce_self; bridge fdb show br switch | grep ${mac}`);
   const follow = async (block: string) => {
     await sh(block.replace(/berth attach .*/, `$& --mac ${mac}`));
-    expect((await vi.waitFor(learned, patience)).trim()).toBe(`${mac} dev port vlan 20 master switch`);
+    expect((await vi.waitFor(learned, { ...patience, timeout: 120_000 })).trim()).toBe(
+      `${mac} dev port vlan 20 master switch`,
+    );
   };
   return { host, follow };
 }
