@@ -51,7 +51,7 @@ export function hostTable(facts: PageFacts): DataTable<HostItem> {
     return guestShare(host) < 0 ? counted(cpus, "CPU") : bar(guestShare(host), `guests use ${text(guestShare(host))}`);
   };
   const loadColumns = [
-    loadColumn("memory_used_bytes", load.period, measured, "Memory in use"),
+    loadColumn("memory_used_bytes", load.period, measured, "In use"),
     loadColumn("disk_bytes_per_second", load.period, measured),
     loadColumn("network_bytes_per_second", load.period, measured),
   ];
