@@ -18,7 +18,10 @@ it("hosts of release 0.5.0 have an unknown load, and balancing works beside them
         { name: "h2", cpus_used: null },
         { name: "h3", cpus_used: null },
       ],
-      unreachable: ["h2", "h3"].map((host) => ({ host, reason: `the release on ${host} measures no load` })),
+      unreachable: ["h2", "h3"].map((host) => ({
+        host,
+        reason: `${host} refused: its release does not support "loadUsage"`,
+      })),
     });
   expect(berth("h1", "top")).toMatch(/^h2 +unknown /m);
   expect(JSON.parse(berth("h1", "balance", "--dry-run", "-o", "json"))).toMatchObject({ items: [] });

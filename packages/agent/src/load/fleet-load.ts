@@ -1,6 +1,6 @@
 /** Fetches the load from the hosts on demand, so that gossip does not have to carry it. No method rejects. */
 import { busyMinutes, type GuestId, type HostId, type MeasuredLoad, restMinutes } from "@berth/claims";
-import { conditionOf, reasonOf } from "@berth/runtime/agent-error";
+import { reasonOf } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import type { Caller } from "../core/rpc.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
@@ -57,7 +57,6 @@ async function askHosts<Report>(
     try {
       return reports.set(host, await ask(host));
     } catch (error) {
-      if (conditionOf(error) === "CALL_UNKNOWN") return reasons.set(host, `the release on ${host} measures no load`);
       // The error of a local call does not name the host.
       return reasons.set(host, `${host === snapshot.self ? `${host} refused: ` : ""}${reasonOf(error)}`);
     }

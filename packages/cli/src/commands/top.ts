@@ -73,7 +73,7 @@ async function screenOf(list: LoadList, options: Options, session: Session): Pro
 
 const help = `
 A host's CPU is the busy share of all its CPUs. A guest's CPU counts 100% for each CPU that it keeps busy, and its
-MEMORY is what it takes of its host. PEAK is the busiest minute. A host's DISK, IOPS and NETWORK are those of its guests.
+MEMORY is what it takes of its host. PEAK is the busiest minute. A host's DISK, IOPS and NETWORK add up its guests.
 
 Each agent takes a sample once a minute, and keeps a day in memory until it restarts.
 `;
