@@ -17,7 +17,7 @@ if (problem !== undefined) throw new TypeError(problem);
 const directory = mkdtempSync(join(tmpdir(), "berth-picture-"));
 const fleet = await serveExampleFleet(directory);
 const server = await servePage(() => fleet.socketPath);
-const browser = await Browser.open({ width: 1280, height: 728 });
+const browser = await Browser.open({ width: 1280, height: 834 });
 try {
   await browser.go(server.url);
   await browser.until("document.getAnimations().length === 0");
