@@ -21,8 +21,12 @@ export async function showSnapshots(guest: string): Promise<void> {
   const field = element("input", { value: new Date().toISOString().replaceAll(/:|\.\d+/g, "") });
   const list = element("div", { role: "status" }, "Loading…");
   const create = change("Create", `Take a snapshot of ${guest}`, "create", () => field.value);
-  const label = element("label", {}, "New snapshot", box("pf-v6-c-form-control", field));
-  const shown = dialog(`Snapshots of ${guest}`, [list, label], [create]);
+  const form = element("form", {}, element("label", {}, "New snapshot", box("pf-v6-c-form-control", field)));
+  form.addEventListener("submit", (event) => {
+    event.preventDefault();
+    create.click();
+  });
+  const shown = dialog(`Snapshots of ${guest}`, [list, form], [create]);
   shown.showModal();
   try {
     const text = await berth({ words: ["snapshot", "list", "--output=json"], operands: [guest] }, { err: "message" });

@@ -22,7 +22,14 @@ async function get(path: string, options: Parameters<typeof cockpit.http>[0]): P
 /** A user can turn administrative access on and off at any time. */
 export async function findAccess(): Promise<typeof access> {
   const opens = (options: object) => get("/healthz", { unix: socket, ...options }).then(Boolean, () => false);
-  const [isMember, isRoot, { name }] = await Promise.all([opens({}), opens(asRoot), cockpit.user()]);
+  const asAdministrator = get("/healthz", { unix: socket, ...asRoot }).then(
+    () => undefined,
+    ({ problem = "failed" }: { problem?: string }) => problem,
+  );
+  const [isMember, problem, { name }] = await Promise.all([opens({}), asAdministrator, cockpit.user()]);
+  const isRoot = problem === undefined;
+  // The user may now be unable to read the page at all, and a failed refresh would keep its buttons.
+  if (access.isRoot && !isMember && problem === "access-denied") location.reload();
   const isOperator = !isMember && !isRoot && (await opens({ unix: `${socket}-op` }));
   access = { isMember, isRoot, isOperator, user: name };
   return access;

@@ -20,10 +20,12 @@ interface Listing<Item> {
   readonly operands: readonly string[];
   readonly none: string;
   rows(items: Item[], leave: Leave): (readonly (Node | string)[])[];
+  /** What follows the rows. */
+  more?(items: Item[], leave: Leave): HTMLElement[];
   buttons?(leave: Leave): HTMLElement[];
 }
 
-async function showList<Item>({ title, words, operands, none, rows, buttons }: Listing<Item>): Promise<void> {
+async function showList<Item>({ title, words, operands, none, rows, more, buttons }: Listing<Item>): Promise<void> {
   const leave: Leave = (label, act) =>
     button(label, () => {
       shown.close();
@@ -34,17 +36,22 @@ async function showList<Item>({ title, words, operands, none, rows, buttons }: L
   shown.showModal();
   try {
     const invocation = { words: [...words, "--output=json"], operands, needsRoot: needsRoot("restore") };
-    const found = rows(JSON.parse(await berth(invocation, { err: "message" })).items, leave);
+    const { items } = JSON.parse(await berth(invocation, { err: "message" }));
+    const found = rows(items, leave);
     list.replaceChildren(
       ...(found.length === 0 ? [none] : found.map((row) => element("p", { className: "actions" }, ...row))),
+      ...(more?.(items, leave) ?? []).map((each) => element("p", { className: "actions" }, each)),
     );
   } catch (error) {
     list.textContent = messageOf(error);
   }
 }
 
-/** @param formerId lists only the backups of this former guest */
-export function showBackups(guest: string, formerId?: string): Promise<void> {
+/**
+ * @param formerId lists only the backups of this former guest
+ * @param ofOthers lists the backups of all other guests that have had the name
+ */
+export function showBackups(guest: string, formerId?: string, ofOthers = false): Promise<void> {
   const row = ({ name, created_at, state, of_present_guest: isPresent }: Backup, leave: Leave) => {
     const placeholder = isPresent ? "None: the guest itself is replaced" : "None: it returns under its name";
     const buttons = [
@@ -58,21 +65,27 @@ export function showBackups(guest: string, formerId?: string): Promise<void> {
       ),
     ];
     for (const each of buttons) each.disabled = state === "damaged";
-    const note = isPresent || formerId !== undefined ? state : `${state}, of another guest of this name`;
-    return [element("b", {}, new Date(created_at).toLocaleString()), note, ...buttons];
+    return [element("b", {}, new Date(created_at).toLocaleString()), state, ...buttons];
   };
+  const isListed = ({ guest_id: id, of_present_guest: isPresent }: Backup) =>
+    formerId === undefined ? isPresent !== ofOthers : id === formerId || id === null;
+  const isOfPresent = formerId === undefined && !ofOthers;
   return showList<Backup>({
-    title: `Backups of ${guest}`,
+    title: ofOthers ? `Backups of earlier guests named ${guest}` : `Backups of ${guest}`,
     words: ["backup", "list"],
     operands: [guest],
     none: `${guest} has no backups.`,
     rows: (backups, leave) =>
       backups
-        .filter(({ guest_id: id }) => formerId === undefined || id === formerId || id === null)
+        .filter(isListed)
         .map((backup) => row(backup, leave))
         .reverse(),
+    more: (backups, leave) =>
+      isOfPresent && !backups.every(isListed)
+        ? [leave("Earlier guests of this name", () => showBackups(guest, undefined, true))]
+        : [],
     buttons: (leave) =>
-      formerId !== undefined
+      !isOfPresent
         ? []
         : [
             leave("Back up now", () =>

@@ -29,6 +29,8 @@ export function confirmCommand(
   invocationOf: (values: Values) => Invocation,
   fields: readonly Field[] = [],
 ): void {
+  // A form opens only once its choices have arrived, so both clicks of a double click reach its button.
+  if (document.querySelector("dialog[open]") !== null) return;
   const { form, values, options } = fieldForm(fields);
   const [result, status] = [box("result"), element("p", { role: "status" })];
   const proceed = Object.assign(button(title, null, /^(Delete|Revert|Reset)/.test(title) ? "danger" : "primary"), {

@@ -66,7 +66,7 @@ export async function createGuest(): Promise<void> {
       appliesTo: ({ source }) => source === "--iso",
     },
     { name: "--user", label: "Login", placeholder: defaults.user, appliesTo },
-    { name: "key", label: "Public SSH key", placeholder: "ssh-ed25519 AAAA…", appliesTo },
+    { name: "key", label: "Public SSH key", required: true, placeholder: "ssh-ed25519 AAAA…", appliesTo },
     { name: "--memory", label: "Memory", placeholder: `${defaults.memoryMib / 1024}G` },
     { name: "--cpus", label: "CPUs", placeholder: String(defaults.cpus) },
     { name: "--disk", label: "Disk size", placeholder: `${defaults.diskMib / 1024}G` },
@@ -107,6 +107,7 @@ export function changeSettings(guest: string): void {
     { name: "--with", label: "Keep together with", placeholder: "Unchanged, or guests and groups" },
     { name: "--link", label: "Network links", choices: { "": "Unchanged", up: "Up", down: "Down" } },
     { name: "--backup-every", label: "Backup period", placeholder: "Unchanged, or from 15m to 24h" },
+    { name: "--shutdown-timeout", label: "Shutdown timeout", placeholder: "Unchanged, or such as 10m" },
   ]);
 }
 
@@ -129,18 +130,44 @@ export async function attachDevice(guest: string): Promise<void> {
   ]);
 }
 
-export function detachDevice(guest: string): void {
+interface Devices {
+  readonly disks?: readonly { readonly target: string; readonly device: string; readonly source: string | null }[];
+  readonly nics?: readonly { readonly mac: string }[];
+  readonly next_start?: Devices;
+}
+
+/** Offers the kinds of devices that the guest has, or all kinds if its host does not name any. */
+export async function detachDevice(guest: string): Promise<void> {
+  const [details] = await items<Devices>(`/v1/details?${new URLSearchParams({ guest })}`);
+  const { disks = [], nics = [] } = details?.next_start ?? details ?? {};
+  const targets = (isDrive: boolean) =>
+    disks.flatMap(({ target, device, source }) => ((device === "cdrom") === isDrive && source !== null ? target : []));
+  const all: readonly Field[] = [
+    {
+      name: "--cdrom",
+      label: "Medium",
+      placeholder: "The only one, or a drive such as sda",
+      suggestions: targets(true),
+    },
+    {
+      name: "--disk",
+      label: "Disk",
+      required: true,
+      placeholder: "A target such as vdb; its image is kept",
+      suggestions: targets(false),
+    },
+    {
+      name: "--mac",
+      label: "Interface",
+      required: true,
+      placeholder: "Its MAC address",
+      suggestions: nics.map(({ mac }) => mac),
+    },
+  ];
+  const present = all.filter(({ suggestions }) => suggestions?.length);
   const invocation = ({ device, "--cdrom": drive }: Values) =>
     job("detach", ["detach", ...(device === "--cdrom" && drive === undefined ? [device] : [])], guest);
-  confirmCommand(
-    `Detach from ${guest}`,
-    invocation,
-    oneOf("device", "Device", [
-      { name: "--cdrom", label: "Medium", placeholder: "The only one, or a drive such as sda" },
-      { name: "--disk", label: "Disk", required: true, placeholder: "A target such as vdb; its image is kept" },
-      { name: "--mac", label: "Interface", required: true, placeholder: "Its MAC address" },
-    ]),
-  );
+  confirmCommand(`Detach from ${guest}`, invocation, oneOf("device", "Device", present.length > 0 ? present : all));
 }
 
 export function bringUp(guest: string): void {
