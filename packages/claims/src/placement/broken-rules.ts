@@ -10,12 +10,18 @@ export interface BrokenRule {
   readonly rule: string;
 }
 
-/** Lists the `apart` and `prefer` rules that the present placement breaks, whether or not a move could repair them. */
+/** Lists the rules that the present placement breaks, whether or not a move could repair them. */
 export function brokenRules(snapshot: PlacementSnapshot): BrokenRule[] {
-  return [...hostLoadsOf(snapshot).values()].flatMap((hostLoad) =>
-    [...hostLoad.guests].flatMap((guest) =>
-      rulesBrokenBy(guest, hostLoad).map((rule) => ({ guest: guest.guest, host: hostLoad.of.host, rule })),
-    ),
+  const hostLoads = [...hostLoadsOf(snapshot).values()];
+  // Of a scattered group, only the guests outside its largest part are misplaced.
+  const mainHost = (group: string) =>
+    hostLoads.reduce((main, other) => (other.members("with", [group]) > main.members("with", [group]) ? other : main));
+  return hostLoads.flatMap((hostLoad) =>
+    [...hostLoad.guests].flatMap((guest) => {
+      const left = guest.wishes.with?.filter((group) => mainHost(group) !== hostLoad) ?? [];
+      const rules = [...rulesBrokenBy(guest, hostLoad), ...left.map((group) => `with=${group}`)];
+      return rules.map((rule) => ({ guest: guest.guest, host: hostLoad.of.host, rule }));
+    }),
   );
 }
 

@@ -28,6 +28,15 @@ test("balance parts two guests of an even fleet, and moves the one that does not
   expect(balance(snapshot)).toMatchObject([{ guest: "a", to: "h2" }]);
 });
 
+test("of a scattered group, the guests outside its largest part break `with`", () => {
+  const hosts = ["h1", "h2", "h3"].map((name) => host(name));
+  const shop = (...places: string[]) => places.map((on, index) => guest(`g${index}`, on, { with: ["shop"] }));
+  expect(brokenRules({ hosts, guests: shop("h2", "h1", "h2") })).toEqual([
+    { guest: "g1", host: "h1", rule: "with=shop" },
+  ]);
+  expect(brokenRules({ hosts, guests: shop("h3", "h3") })).toEqual([]);
+});
+
 test("a preference is not repaired at the cost of `apart`", () => {
   const guests = [guest("a", "h1", { apart: ["dns"] }), guest("b", "h2", { apart: ["dns"], prefer: ["h1"] })];
   const snapshot = { hosts: [host("h1"), host("h2")], guests };

@@ -1,5 +1,5 @@
 import { timeOfDay } from "@berth/fleet/membership/holds";
-import { formatDuration } from "@berth/model";
+import { formatDuration, shellWord } from "@berth/model";
 import type { MaintenanceItem } from "../items/site-items.ts";
 import { atMost, type FindingInput, type FindingResult, listed, remark, verb } from "./finding.ts";
 
@@ -58,7 +58,12 @@ export function brokenAffinity({ status: { broken_rules: broken } }: FindingInpu
     headline: `${listed(guests)} ${verb(guests, "is not placed as its", "are not placed as their")} rules ask`,
     lines: atMost(broken.map(({ guest, host, rule }) => `${guest} on ${host} breaks ${rule}`)),
     guests,
-    command: "berth balance --dry-run",
+    ...(broken.every(({ rule }) => rule.startsWith("with="))
+      ? {
+          what_to_do: "`berth move` migrates a guest to its group, if that host can take it.",
+          command: `berth move ${shellWord(`guest/${guests[0]}`)} --dry-run`,
+        }
+      : { command: "berth balance --dry-run" }),
     isQuiet: true,
   };
 }

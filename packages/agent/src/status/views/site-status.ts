@@ -10,8 +10,10 @@ export function siteStatus(snapshot: AgentSnapshot): SiteStatus {
   const { claims, policy, books, failingReceivers = [], drawbacks = [], storedOrders = [] } = snapshot;
   const { shutdown, quorumLeftWith, maintenance } = claims;
   // The placement snapshot is costly, and most policies have no such rules.
-  const hasRules = policy.promises.some(({ meta }) => meta.some((tag) => /apart|prefer/.test(tag)));
-  const broken = hasRules && books !== undefined ? brokenRules(books()) : [];
+  const hasRules = policy.promises.some(({ meta }) => meta.some((tag) => /^\s*(apart|with|prefer)\s*=/.test(tag)));
+  // The guests of an isolated network form a group that no operator has asked for, and may well be on their own hosts.
+  const isStated = ({ rule }: { readonly rule: string }) => !rule.startsWith("with=network/");
+  const broken = hasRules && books !== undefined ? brokenRules(books()).filter(isStated) : [];
   // Other findings cover a guest's own host.
   const owners = new Map(drawbacks.length === 0 ? [] : claims.guests.map(({ guest, claim }) => [guest, claim?.owner]));
   const avoided = drawbacks
