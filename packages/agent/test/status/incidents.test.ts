@@ -186,3 +186,15 @@ describe("the findings of a host without a quorum", () => {
     });
   });
 });
+
+it("words a restore that had to power its guest off as planned work", () => {
+  const ofDb = ["GUEST_DESTROYED", "RELEASED", "CLAIMED", "GUEST_RESUMED"].map((code, at) =>
+    event(1 + at, "a", code, { guest: "db", epoch: 2 }),
+  );
+  expect(steps(ofDb)).toEqual([["a powered off db", "a released db", "a claimed db", "db runs on a"]]);
+});
+
+it("still names a takeover, and the copy that it has made stale", () => {
+  const log = [event(1, "a", "CLAIMED", { guest: "db", epoch: 2 }), event(9, "b", "GUEST_DESTROYED", { guest: "db" })];
+  expect(steps(log)).toEqual([["a took over db", "b destroyed stale copies of db"]]);
+});

@@ -27,30 +27,47 @@ export interface TimelineEntry extends Pick<EventItem, "level" | "code"> {
   readonly lost?: LostPart;
   /** The peer was back within moments, and was not fenced. */
   readonly isBrief?: boolean;
+  /** The guest was claimed after its release, or was powered off by its owner. */
+  readonly isOrderly?: boolean;
 }
 
 const restartMaxMs = 60_000;
 /** Events that one host logs for the same step are at most this far apart. */
 const sameStepMs = 2_000;
 
-/** Gives codes of their own to the events that only the surrounding events show to be harmless. */
+/** Marks the events that only the surrounding events show to be harmless, mostly with codes of their own. */
 export function interpreted(entries: readonly TimelineEntry[]): readonly TimelineEntry[] {
   const index = Map.groupBy(
     entries.filter(({ code }) => /^(MOVED|LIFE_BEGINS|UNCLEAN_STOP|HOST_FENCED)$/.test(code)),
     ({ code, guest, host, by }) => `${code} ${guest ?? host ?? by}`,
   );
+  const orderly = orderlyEntries(entries);
   return entries.map((entry): TimelineEntry => {
     const { code, level, guest, host, ms, epoch } = entry;
     const follows = (other: string, withinMs: number) =>
       index.get(`${other} ${guest ?? host}`)?.some((each) => each.ms > ms - sameStepMs && each.ms < ms + withinMs);
     if (code === "CLAIMED" && isFirstEpoch(epoch ?? 0)) return { ...entry, code: "first-claim" };
     if (code === "CLAIMED" && follows("MOVED", sameStepMs)) return { ...entry, code: "MOVED" };
+    if (orderly.has(entry)) return { ...entry, isOrderly: true };
     if (code !== "PEER_DOWN") return entry;
     const isRestart =
       follows("LIFE_BEGINS", restartMaxMs) &&
       !["UNCLEAN_STOP", "HOST_FENCED"].some((other) => follows(other, restartMaxMs + sameStepMs));
     return level === "info" || isRestart ? { ...entry, code: "agent-stopped", level: "info" } : entry;
   });
+}
+
+/** Only an owner releases a guest, so the copy that it has just destroyed was no stale one. */
+function orderlyEntries(oldestFirst: readonly TimelineEntry[]): ReadonlySet<TimelineEntry> {
+  const [orderly, latest] = [new Set<TimelineEntry>(), new Map<string | undefined, TimelineEntry>()];
+  for (const entry of oldestFirst.filter(({ code }) => /^(CLAIMED|RELEASED|GUEST_DESTROYED)$/.test(code))) {
+    const { code, guest, by } = entry;
+    const before = latest.get(guest);
+    if (code === "CLAIMED" && before?.code === "RELEASED") orderly.add(entry);
+    if (code === "RELEASED" && before?.code === "GUEST_DESTROYED" && before.by === by) orderly.add(before);
+    latest.set(guest, entry);
+  }
+  return orderly;
 }
 
 /** @param mainStep names the failure, or is the first step that is not routine, or else the first step */

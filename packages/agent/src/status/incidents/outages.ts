@@ -44,6 +44,8 @@ const separateHostsMax = 3;
 
 const guestsText = (names: readonly string[]) => (names.length > 6 ? `${names.length} guests` : listed(names, 6));
 
+const areOrderly = (members: readonly TimelineEntry[]) => members.every(({ isOrderly }) => isOrderly);
+
 const ownText = ({ text }: StepSubjects) => text.replace(/^./, (first) => first.toUpperCase());
 /** Each of these events is a step of its own. */
 const quotedCodes: ReadonlySet<string> = new Set(["JOB", "MAINTENANCE", "FAILURE_REPORTED"]);
@@ -66,12 +68,14 @@ const stepTexts: Readonly<Record<string, (selected: StepSubjects) => string>> = 
   LEASE_LOST: ({ who }) => `${listed(who)} lost the lease`,
   GUEST_SUSPENDED: ({ names, who }) => `${listed(who)} paused ${guestsText(names)}`,
   HOST_FENCED: ({ about }) => `The voters fenced ${listed(about)}: no guest can still run there`,
-  CLAIMED: ({ names, who }) => `${listed(who)} took over ${guestsText(names)}`,
+  CLAIMED: ({ names, who, members }) =>
+    `${listed(who)} ${areOrderly(members) ? "claimed" : "took over"} ${guestsText(names)}`,
   GUEST_RESUMED: ({ names, who }) => `${guestsText(names)} ${verb(names, "runs", "run")} on ${listed(who)}`,
   PEER_UP: ({ members }) => returnText(members),
   LEASE_HELD: ({ who }) => `${listed(who)} ${verb(who, "has", "have")} a lease again`,
   RELEASED: ({ names, who }) => `${listed(who)} released ${guestsText(names)}`,
-  GUEST_DESTROYED: ({ names, who }) => `${listed(who)} destroyed stale copies of ${guestsText(names)}`,
+  GUEST_DESTROYED: ({ names, who, members }) =>
+    `${listed(who)} ${areOrderly(members) ? "powered off" : "destroyed stale copies of"} ${guestsText(names)}`,
   DEAD_MAN_SILENT: ({ who }) => `The dead-man of ${listed(who)} stopped responding`,
   DUPLICATE_GUEST: ({ names }) =>
     `${names.length === 0 ? "A guest was" : `${guestsText(names)} ${verb(names, "was", "were")}`} seen on two hosts`,
@@ -167,7 +171,15 @@ function mergeHosts(groups: readonly Group[]): readonly Group[] {
       const [first] = same;
       if (first === undefined || same.length <= separateHostsMax || first.byHost === "") return same;
       const all = (key: "names" | "who" | "about") => new Set(same.flatMap((group) => [...group[key]]));
-      return [{ ...first, names: all("names"), who: all("who"), about: all("about") }];
+      return [
+        {
+          ...first,
+          names: all("names"),
+          who: all("who"),
+          about: all("about"),
+          members: same.flatMap(({ members }) => members),
+        },
+      ];
     })
     .sort((a, b) => a.ms - b.ms);
 }

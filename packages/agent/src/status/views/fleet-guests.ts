@@ -3,7 +3,8 @@
  *
  * Each item is one copy. A healthy guest has one item, a guest in split brain has two, and a promised guest that no
  * host has gets one item without a host. A guest is shown as running nowhere only if every host that could have it is
- * reachable. Otherwise its state is unknown, and the item names the host whose report is missing.
+ * reachable, or if it is stopped and has no owner. Otherwise its state is unknown, and the item names the host whose
+ * report is missing.
  */
 
 import {
@@ -17,7 +18,7 @@ import {
   type HostId,
 } from "@berth/claims";
 import { guestHold } from "@berth/fleet/membership/holds";
-import { stoppedOf } from "@berth/fleet/membership/stops";
+import { lastStopOrder, stoppedOf } from "@berth/fleet/membership/stops";
 import {
   type EnvironmentPromise,
   formatDuration,
@@ -254,8 +255,8 @@ function isFencedOff(
 
 /** Builds the item of a guest without a copy: off if every host has reported, unknown if a report is missing. */
 function missingCopy(
-  { promise, claim, adverts }: KnownGuest,
-  { upMs }: AgentSnapshot,
+  { guest, promise, claim, adverts }: KnownGuest,
+  { upMs, claims }: AgentSnapshot,
   reachability: ReadonlyMap<HostId, Reachability>,
 ): readonly Copy[] {
   const isFormer = (claim?.claim.owner ?? null) === null && !adverts.some(({ advert }) => advert.promised);
@@ -264,7 +265,10 @@ function missingCopy(
   const owner = claim?.claim.owner ?? null;
   const unobserved = unobservedHosts(reachability);
   const first = unobserved.find(({ host }) => host === owner) ?? unobserved[0];
-  if (first === undefined) return [{ host: null, uuid, state: "off", ageMs: oldest(reachability) }];
+  // No host can claim a stopped guest. Without a lease, this host may have missed the end of the stop.
+  const stop = first && owner === null && claims.leaseRemainingMs > 0 ? lastStopOrder(claims, guest) : undefined;
+  const isKeptOff = stop?.isConfirmed === true && stop.remainingMs !== 0;
+  if (first === undefined || isKeptOff) return [{ host: null, uuid, state: "off", ageMs: oldest(reachability) }];
   const host = first.host === owner ? owner : null;
   return [{ host, uuid, state: "unknown", reason: first.why, ageMs: first.ageMs ?? upMs }];
 }
