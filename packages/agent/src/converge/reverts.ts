@@ -1,9 +1,11 @@
 /** Policy undoes changes that were made with libvirt's tools, but never silently, and never into a failing start. */
 
 import type { LogEvent } from "@berth/claims";
+import { deviceKey, devicesIn, parseXml } from "@berth/domain-xml";
 import { driverOf, poolVolumes } from "@berth/drivers/driver-table";
+import type { Hypervisor } from "@berth/drivers/hypervisor";
 import { operands } from "@berth/model";
-import type { Plan } from "@berth/planner";
+import { needsGuestCooperation, type Plan } from "@berth/planner";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { diskHost } from "@berth/storage";
 import { requirementsBeyond } from "../readiness/guest-requirements.ts";
@@ -66,6 +68,24 @@ export function changeEvent(event: PassEvent): LogEvent | undefined {
     level: "info",
     code: "GUEST_CHANGED",
     guest,
-    text: `${subject} was changed to match policy (${step.reason})`,
+    text: `${subject} was ${needsGuestCooperation(step) ? "asked to change" : "changed"} to match policy (${step.reason})`,
   };
+}
+
+/** libvirt waits a few seconds for a guest to release a device, and then reports success in any case. */
+export async function keptDeviceEvent(
+  event: PassEvent,
+  hypervisorOf: (guest: string) => Promise<Hypervisor>,
+): Promise<LogEvent | undefined> {
+  if (event.kind !== "step" || event.report?.result !== "done") return undefined;
+  const { name: guest, step } = event;
+  if (step.kind !== "change-device" || step.how !== "detach") return undefined;
+  const { texts } = await (await hypervisorOf(guest)).domainXml([guest], "active", { fresh: new Set([guest]) });
+  const [domain, device] = [parseXml(texts.get(guest) ?? ""), parseXml(step.xml)];
+  if (!domain.ok || !device.ok) return undefined;
+  const key = deviceKey(device.root);
+  const isKept = devicesIn(domain.root).some((each) => each.name === device.root.name && deviceKey(each) === key);
+  if (!key || !isKept) return undefined;
+  const text = `the running guest ${guest} has not released its ${device.root.name} ${key}, and loses it at its next start at the latest`;
+  return { level: "info", code: "DEVICE_KEPT", guest, text };
 }

@@ -11,6 +11,7 @@ export const eventMeanings: Readonly<Record<string, Readonly<Record<string, stri
     GUEST_ASKED: "The guest was asked to shut down, but still runs.",
     GUEST_CHANGED: "The guest was changed to match policy.",
     GUEST_CRASHED: "The guest crashed, or its watchdog device reset it.",
+    DEVICE_KEPT: "The running guest has not released a device that was detached.",
     GUEST_DESTROYED: "The guest was powered off.",
     GUEST_DISPLACED: "A guest of priority 0 is shut down to free memory.",
     GUEST_ENDED: "The guest stopped without an order from Berth.",
