@@ -1,7 +1,7 @@
 /** Only guests are submitted to the protocol; networks belong to their host. A warn-only promise is left out. */
 
 import type { Mode, PromisedGuest } from "@berth/claims";
-import { type Diagnostic, type GuestPromise, isManagedType } from "@berth/model";
+import { type Diagnostic, type GuestPromise, isManagedType, shutdownTimeoutOf } from "@berth/model";
 import { parseMetaTag } from "@berth/policy";
 import type { GuestRule } from "@berth/runtime/config/agent-config";
 import { diskFenceOf } from "@berth/runtime/config/disk-fence";
@@ -57,7 +57,10 @@ export function promisedGuests(
   const isolated = isolatedNetworks([...promises, ...guarded]);
   const fence = (rules.fencing?.devices.length ?? 0) > 0 ? "command" : diskFenceOf(rules.diskFence);
   const powerFenced = poweredHosts(rules.fencing);
-  const timeout = rules.shutdownTimeoutMs !== undefined && { shutdownMs: rules.shutdownTimeoutMs };
+  const timeoutOf = (promise: GuestPromise) => {
+    const shutdownMs = shutdownTimeoutOf(promise, rules.shutdownTimeoutMs);
+    return shutdownMs !== undefined && { shutdownMs };
+  };
   for (const promise of promises) {
     if (promise.kind !== "guest" || promise.action.policy !== "fix") continue;
     const { rule, findings } = guestRule(promise, rules);
@@ -67,7 +70,7 @@ export function promisedGuests(
     const diskFence = rule.mode === "quorum" && !isManagedType(promise.type) ? fence : undefined;
     guests.set(promise.name, {
       ...withNetworkAffinity({ ...guest, ...placements.get(promise) }, promise, isolated, resources.recordedXml),
-      ...timeout,
+      ...timeoutOf(promise),
       ...(diskFence !== undefined && { diskFence }),
       ...(diskFence !== undefined && powerFenced.length > 0 && { powerFenced }),
       ...(rule.mode === "quorum" && resources.acquiresDisks === true && { acquiresDisks: true }),
@@ -81,7 +84,7 @@ export function promisedGuests(
       classMatch: false,
       eligible: false,
       guarded: true,
-      ...timeout,
+      ...timeoutOf(promise),
     });
   }
   return { guests: [...guests.values()], diagnostics };

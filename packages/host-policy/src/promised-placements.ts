@@ -40,7 +40,7 @@ function computeRules(all: readonly EnvironmentPromise[]): RulesByPromise {
 }
 
 function tagsOf({ placement = {}, type }: GuestPromise): PlacementRules {
-  const { prefer, preferred, up, agentTimeoutSeconds: _, ...rest } = placement;
+  const { prefer, preferred, up, agentTimeoutSeconds: _, shutdownTimeoutSeconds: __, ...rest } = placement;
   const wishes = { ...rest, ...(prefer && { prefer: prefer.map(placementKey) }) };
   return {
     ...(Object.keys(wishes).length > 0 && { wishes }),

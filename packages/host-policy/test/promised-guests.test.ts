@@ -53,6 +53,11 @@ describe("promisedGuests", () => {
     expect(only(guestPromise("web1", { action: fix }))?.shutdownMs).toBe(300_000);
   });
 
+  test.each([0, 900])("a guest's own shutdown timeout of %i s replaces it, and is no placement rule", (seconds) => {
+    const guest = only({ ...guestPromise("web1", { action: fix }), placement: { shutdownTimeoutSeconds: seconds } });
+    expect([guest?.shutdownMs, guest?.wishes]).toEqual([seconds * 1_000, undefined]);
+  });
+
   test("a guest that is promised on other hosts only is included, but this host is not eligible for it", () => {
     const there = guestPromise("web1", { action: fix, state: "running" });
     const rules = { ...defaultAgentConfig(), shutdownTimeoutMs: 1 };

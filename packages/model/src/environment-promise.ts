@@ -71,6 +71,8 @@ export interface PlacementTags {
   readonly up?: "agent" | number;
   /** The guest is restarted if its guest agent does not respond for this long. 0 is never. */
   readonly agentTimeoutSeconds?: number;
+  /** Replaces the host's `shutdown_timeout`. */
+  readonly shutdownTimeoutSeconds?: number;
 }
 
 /** What cloud-init sets up in a guest, from the tags that begin with `cloud_`. */
@@ -125,3 +127,8 @@ export interface NetworkPromise extends EnvironmentPromiseBase {
 }
 
 export type EnvironmentPromise = GuestPromise | NetworkPromise;
+
+/** Returns the guest's own shutdown timeout in milliseconds, or else that of its host. */
+export function shutdownTimeoutOf({ placement }: GuestPromise, hostMs: number | undefined): number | undefined {
+  return placement?.shutdownTimeoutSeconds === undefined ? hostMs : placement.shutdownTimeoutSeconds * 1_000;
+}

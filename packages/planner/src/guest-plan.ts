@@ -30,6 +30,7 @@ import {
   type ObservedDomain,
   type ObservedNetwork,
   operands,
+  shutdownTimeoutOf,
   whyUnknown,
 } from "@berth/model";
 import { specRoot, statedText, uuidFailure } from "./guest-comparison.ts";
@@ -73,7 +74,9 @@ export function planGuest(intent: GuestIntent, context: GuestContext): PromisePl
   const isCloud = isCloudType(promise.type);
   const inactive = context.xml.domains.inactive.get(promise.name);
   const onlyTerminates = isCloud && intent.goal === "deleted" && !stopsBeforeTermination(inactive);
-  const steps = onlyTerminates ? [] : powerSteps(intent, start, context.settings.shutdownTimeoutMs);
+  const steps = onlyTerminates
+    ? []
+    : powerSteps(intent, start, shutdownTimeoutOf(promise, context.settings.shutdownTimeoutMs));
   const power = isCloud ? withCosts(steps, inactive) : steps;
   const prepared = prepare(intent, domain, start, power, withVolumeDirectory(intent, context));
   const base = {

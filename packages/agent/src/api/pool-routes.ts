@@ -1,7 +1,12 @@
 import { oldestLevel } from "@berth/p2p/transport/protocol-names";
 import { AgentError } from "@berth/runtime/agent-error";
 import { backupPlanKey } from "@berth/runtime/config/backup-plan";
-import { type FleetSetting, fleetSettingSchema, fleetValues } from "@berth/runtime/config/fleet-settings";
+import {
+  type FleetSetting,
+  fleetSettingSchema,
+  fleetValues,
+  shutdownTimeoutKey,
+} from "@berth/runtime/config/fleet-settings";
 import * as z from "zod";
 import { authoriseCallTo } from "../operations/check-request.ts";
 import { requireLevel } from "../operations/member-checks.ts";
@@ -84,6 +89,9 @@ function checkPool(context: RouteContext, setting: FleetSetting) {
 async function checkSetting(context: RouteContext, setting: FleetSetting, anyway: boolean) {
   const { agent } = context;
   requireLevel(oldestLevel, "a change of the fleet's settings", agent.snapshot());
+  // @until 0.7.0: a host of release 0.5.0 would ignore the setting, and power a guest off too early.
+  if (setting.key === shutdownTimeoutKey && setting.value !== "null")
+    requireLevel(6, `${shutdownTimeoutKey} for the fleet`, agent.snapshot());
   if (setting.key === backupPlanKey && setting.value !== "null") return agent.backups?.check(setting, anyway);
   const name = /^pools\.(.*)/s.exec(setting.key)?.[1];
   if (name === undefined || setting.value === "null") return;

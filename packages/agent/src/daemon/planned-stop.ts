@@ -36,10 +36,11 @@ export async function prepareRestart(services: Services): Promise<void> {
   await delay(0);
 }
 
-function graceMs({ agent, config }: Services, powersOff: boolean): number {
-  if (powersOff)
-    return (
-      agent.shutdownGraceSeconds && agent.shutdownGraceSeconds * 1_000 + (config.shutdownTimeoutMs ?? usualShutdownMs)
-    );
+function graceMs({ agent, config, policy }: Services, powersOff: boolean): number {
+  if (powersOff) {
+    const ownMs = [...policy.guests.values()].flatMap(({ shutdownMs }) => shutdownMs ?? []);
+    const longestMs = Math.max(config.shutdownTimeoutMs ?? usualShutdownMs, ...ownMs);
+    return agent.shutdownGraceSeconds && agent.shutdownGraceSeconds * 1_000 + longestMs;
+  }
   return existsSync(finalStopPath(agent.runDir)) ? 0 : agent.restartGraceSeconds * 1_000;
 }

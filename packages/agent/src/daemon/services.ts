@@ -233,7 +233,7 @@ function withFleet(base: ReturnType<typeof withState>) {
     onPeersReplaced: () => events.emit("members-changed"),
   });
   const settings = new SettingsService({ ...base, membership });
-  return { ...base, membership, settings, agent: settings.agent };
+  return { ...base, membership, settings, agent: settings.agent, config: settings.config };
 }
 
 function withGuests(base: ReturnType<typeof withFleet>) {

@@ -47,7 +47,7 @@ export interface ActionDependencies {
   readonly ownStart: (guest: GuestId, start: () => Promise<void>) => Promise<void>;
   readonly refusesExecution: (guest: GuestId) => string | undefined;
   readonly stateOf: (guest: GuestId) => string | undefined;
-  readonly shutdownTimeoutMs: number | undefined;
+  readonly shutdownTimeoutMs: (guest: GuestId) => number | undefined;
   /** Resolves with a description of how the host was fenced off from the guest's disks. */
   readonly fenceDisk: (target: FenceTarget, guest: GuestId) => Promise<string>;
   readonly laneSlots?: Readonly<Record<LaneName, number>>;
@@ -228,7 +228,7 @@ export class ActionExecutor {
    */
   async #shutDown(action: Action): Promise<void> {
     const hypervisor = await this.#deps.hypervisorOf(action.guest, "calm");
-    const { shutdownTimeoutMs } = this.#deps;
+    const shutdownTimeoutMs = this.#deps.shutdownTimeoutMs(action.guest);
     const timeoutMs = Math.min(writesPollMs, (shutdownTimeoutMs ?? usualShutdownMs) / 6);
     const step: Step = {
       kind: "shutdown-domain",

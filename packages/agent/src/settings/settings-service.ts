@@ -3,6 +3,7 @@ import type { HostId } from "@berth/claims";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import { withFleetLayer } from "@berth/runtime/config/agent-config-sources";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import {
   type FleetSetting,
   type FleetValues,
@@ -16,7 +17,7 @@ import type { HostContext, Membership } from "../core/host-context.ts";
 import { type NoticeHandlers, retainMembers, type Service } from "../core/service.ts";
 import { isAuthentic, withSignature } from "./signed-setting.ts";
 
-interface Dependencies extends Pick<HostContext, "agent" | "home" | "network" | "events" | "eventLog"> {
+interface Dependencies extends Pick<HostContext, "agent" | "config" | "home" | "network" | "events" | "eventLog"> {
   readonly membership: Membership;
 }
 
@@ -30,6 +31,8 @@ export class SettingsService implements Service {
   };
   /** The agent's configuration, in which the fleet's settings change while it runs. */
   readonly agent: AgentConfig;
+  /** The same for the configuration that the agent shares with local commands. */
+  readonly config: BerthConfig;
   readonly #deps: Dependencies;
   readonly #reported = new Map<HostId, readonly FleetSetting[]>();
   #settings: ReadonlyMap<string, FleetSetting>;
@@ -47,6 +50,10 @@ export class SettingsService implements Service {
       { ...dependencies.agent },
       { notify: changing("notify"), guestDefaults: changing("guestDefaults") },
     );
+    this.config = Object.defineProperty({ ...dependencies.config }, "shutdownTimeoutMs", {
+      enumerable: true,
+      get: () => dependencies.config.shutdownTimeoutMs ?? this.#values.config.shutdownTimeoutMs,
+    });
   }
 
   get values(): FleetValues {

@@ -33,7 +33,7 @@ function createExecutor(change: Partial<ActionDependencies> = {}) {
     ownStart: (_guest, start) => start(),
     refusesExecution: () => undefined,
     stateOf: () => "shutoff",
-    shutdownTimeoutMs: 1_000,
+    shutdownTimeoutMs: () => 1_000,
     fenceDisk: async () => "",
     ...change,
   });
@@ -128,7 +128,7 @@ describe("ActionExecutor", () => {
         throw new AgentError("ABORTED", "'web1' has not shut down yet");
       },
     } as unknown as Hypervisor;
-    const { acts } = createExecutor({ hypervisorOf: async () => hypervisor, shutdownTimeoutMs: 60_000 });
+    const { acts } = createExecutor({ hypervisorOf: async () => hypervisor, shutdownTimeoutMs: () => 60_000 });
     expect(await acts.perform(action("shutdown", "web1"))).toEqual({
       outcome: "done",
       reason: "'web1' has not shut down yet",

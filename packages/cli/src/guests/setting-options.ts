@@ -2,6 +2,7 @@
 import { type Settings, settingsSchema } from "@berth/agent/jobs/policy-edits/settings-edit";
 import type { Command } from "commander";
 import { listed, repeated } from "../core/options.ts";
+import { parsePeriod } from "../core/period.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import { usage } from "./option-errors.ts";
 
@@ -20,6 +21,7 @@ export interface SettingOptions {
   readonly prefer?: List;
   readonly link?: readonly string[];
   readonly backupEvery?: string;
+  readonly shutdownTimeout?: string | false;
 }
 
 const clearable = (text: string, before?: List) => listed(text, before || []);
@@ -43,7 +45,9 @@ export function addSettingOptions(command: Command): Command {
     )
     .option("--no-prefer", "end that")
     .option("--link <state>", "up or down: plug or unplug its interfaces, or one as in MAC=down", listed)
-    .option("--backup-every <period>", "how often it is backed up, from 15m to 24h");
+    .option("--backup-every <period>", "how often it is backed up, from 15m to 24h")
+    .option("--shutdown-timeout <period>", "how long it may take to shut down before it is powered off")
+    .option("--no-shutdown-timeout", "use its host's setting");
 }
 
 const optionNames: Readonly<Record<string, string>> = { labels: "label", remove_labels: "remove-label", links: "link" };
@@ -51,7 +55,7 @@ const optionNames: Readonly<Record<string, string>> = { labels: "label", remove_
 /** @throws CliError USAGE */
 export function readSettings(options: SettingOptions): Settings {
   const list = (given: List | undefined) => (given === false ? [] : given);
-  const { priority } = options;
+  const { priority, shutdownTimeout: timeout } = options;
   const { data, error } = settingsSchema.safeParse({
     note: options.note,
     labels: options.label,
@@ -64,6 +68,8 @@ export function readSettings(options: SettingOptions): Settings {
     prefer: list(options.prefer),
     links: options.link?.map(parseLink),
     backup_every: options.backupEvery,
+    shutdown_timeout:
+      timeout === false ? null : timeout === undefined ? undefined : parsePeriod("--shutdown-timeout", timeout),
   });
   if (error === undefined) return data;
   const [field, message] = [String(error.issues[0]?.path[0]), error.issues[0]?.message];

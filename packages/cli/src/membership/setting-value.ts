@@ -27,7 +27,7 @@ export function readSettingValue(key: string, words: readonly string[], file: st
   const items = splitList(text);
   if (key === "notify.mail") return { value: items, summary: items.join(", ") };
   if (items.length > 1) throw usage(`${key} takes one value, but was given ${items.length}`, "Choose one of them.");
-  return { value: key === "guest_defaults.agent_timeout" && /^\d+$/.test(text) ? Number(text) : text, summary: text };
+  return { value: key.endsWith("_timeout") && /^\d+$/.test(text) ? Number(text) : text, summary: text };
 }
 
 function textOf(words: readonly string[], file: string | undefined): string {

@@ -82,6 +82,13 @@ const table = [
   ],
   ["berth_backup_every", ["minutes or hours from 15m to 24h", "How often the guest is backed up. Default: 24h."]],
   [
+    "berth_shutdown_timeout",
+    [
+      "whole seconds from 0 to 86400",
+      "How long the guest may take to shut down before it is powered off. Default: the host's `shutdown_timeout`.",
+    ],
+  ],
+  [
     "berth_note",
     ["text, in which `%24` stands for `$` as in a URL", "Shown beside the guest, also on the status page."],
   ],
@@ -175,6 +182,8 @@ function readTag(
       return ["yes", "no"].includes(value) && {};
     case "berth_backup_every":
       return backupPeriodMs(value) !== undefined && {};
+    case "berth_shutdown_timeout":
+      return /^\d+$/.test(value) && Number(value) <= 86_400 && { shutdownTimeoutSeconds: Number(value) };
     case "up":
       return value === "agent" ? { up: value } : /^\d{1,5}$/.test(value) && { up: Number(value) };
     case "agent_timeout": {

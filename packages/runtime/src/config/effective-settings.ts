@@ -35,7 +35,7 @@ const merged: Readonly<Record<string, boolean>> = { uris: true, guestRules: true
 export async function effectiveSettings(init: ConfigInit): Promise<readonly Setting[]> {
   const { config, ...local } = await readConfigLayers(init);
   const fleet = fleetValues(readFleetSettings(config.stateDir));
-  const fleetLayer: ConfigLayer = { source: "fleet", config: {}, agent: fleet.agent };
+  const fleetLayer: ConfigLayer = { source: "fleet", config: fleet.config, agent: fleet.agent };
   const [layers, agent] = [[fleetLayer, ...local.layers], withFleetLayer(local.agent, fleet.agent)];
   const effective: Fields = {
     allowNetwork: false,
@@ -43,6 +43,7 @@ export async function effectiveSettings(init: ConfigInit): Promise<readonly Sett
     refuseOutdatedRelease: false,
     fencing: null,
     shutdownTimeoutMs: null,
+    ...fleet.config,
     ...config,
     ...agent,
     ...(config.embedded && { powerUpWaitSeconds: 0 }),

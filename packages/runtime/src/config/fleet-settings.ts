@@ -3,6 +3,7 @@ import * as z from "zod";
 import { readOrUndefined } from "../state/read-text.ts";
 import { agentFileShape, type PartialAgentConfig, toAgentConfig } from "./agent-config-file.ts";
 import { type BackupPlan, backupPlanKey, backupPlanSchema } from "./backup-plan.ts";
+import type { BerthConfig } from "./berth-config.ts";
 import { splitWebhooks, webhookFormats, webhooksMax } from "./notify.ts";
 import { type Pool, poolName, poolSchema } from "./pool.ts";
 
@@ -23,7 +24,9 @@ export type FleetSetting = z.infer<typeof fleetSettingSchema>;
 
 /** Their values are URLs with tokens, which are stored as the setting's secret. */
 const secretKeys: readonly string[] = ["notify.webhook", "notify.heartbeat"];
+export const shutdownTimeoutKey = "shutdown_timeout";
 export const fleetKeys: readonly string[] = [
+  shutdownTimeoutKey,
   ...["notify.mail", "notify.mail_from", "notify.webhook_format", ...secretKeys],
   ...["mode", "on_isolated", "keep", "data", "agent_timeout"].map((name) => `guest_defaults.${name}`),
 ];
@@ -36,6 +39,7 @@ export interface DeclaredPool {
 
 export interface FleetValues {
   readonly agent: PartialAgentConfig;
+  readonly config: Pick<BerthConfig, "shutdownTimeoutMs">;
   readonly pools: ReadonlyMap<string, DeclaredPool>;
   readonly backups?: BackupPlan;
   /** The settings that are ignored, each with the reason. */
@@ -52,11 +56,13 @@ export function readFleetSettings(stateDir: string): readonly FleetSetting[] {
   return file.safeParse(parsedJson(readOrUndefined(fleetSettingsPath(stateDir)) ?? "")).data?.settings ?? [];
 }
 
+const shutdownSeconds = z.int("whole seconds from 0 to 86400 are needed").min(0).max(86_400);
 const sections = z.object({ notify: agentFileShape.notify, guest_defaults: agentFileShape.guest_defaults });
 
 export function fleetValues(settings: readonly Pick<FleetSetting, "key" | "value" | "secret">[]): FleetValues {
   const [pools, problems] = [new Map<string, DeclaredPool>(), [] as string[]];
   const content: Record<string, object> = {};
+  let config: FleetValues["config"] = {};
   let backups: BackupPlan | undefined;
   for (const { key, value, secret } of settings.filter((each) => each.value !== "null")) {
     const [, section = "", name = ""] = /^(\w+)\.(.*)$/s.exec(key) ?? [];
@@ -69,6 +75,10 @@ export function fleetValues(settings: readonly Pick<FleetSetting, "key" | "value
       const parse = backupPlanSchema.safeParse(parsedJson(value));
       if (parse.success) backups = parse.data;
       else report(parse.error);
+    } else if (key === shutdownTimeoutKey) {
+      const parse = shutdownSeconds.safeParse(parsedJson(value));
+      if (parse.success) config = { shutdownTimeoutMs: parse.data * 1_000 };
+      else report(parse.error);
     } else if (fleetKeys.includes(key)) {
       const given = secretKeys.includes(key) ? secret?.text : parsedJson(value);
       const entry = { [name]: key === "notify.webhook" ? splitWebhooks(String(given)) : (given ?? null) };
@@ -78,7 +88,7 @@ export function fleetValues(settings: readonly Pick<FleetSetting, "key" | "value
       else report(error);
     } else problems.push(`${key}: this release has no such fleet setting`);
   }
-  return { agent: toAgentConfig(sections.parse(content)), pools, ...(backups && { backups }), problems };
+  return { agent: toAgentConfig(sections.parse(content)), config, pools, ...(backups && { backups }), problems };
 }
 
 /** The messages of the configuration file would advise `{ file: PATH }`, which the fleet cannot have. */

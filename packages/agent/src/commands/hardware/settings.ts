@@ -21,6 +21,7 @@ export async function planSettings(guest: string, settings: Settings, fleet: Fle
 
 function describe(guest: string, settings: Settings, others: readonly GuestPromise[]): readonly string[] {
   const { note, labels, remove_labels: removed, protect, priority, after, prefer, links = [] } = settings;
+  const { shutdown_timeout: timeout } = settings;
   const groups = (tag: "apart" | "with", relation: string) =>
     settings[tag]?.length === 0
       ? [`${guest} is in no group of the rule ${tag}.`]
@@ -44,5 +45,7 @@ function describe(guest: string, settings: Settings, others: readonly GuestPromi
     movesLater && `No running guest moves for that; \`berth move ${guestWord(guest)}\` does it now.`,
     ...links.map(({ mac, up }) => `${mac ? `The link of ${mac}` : `Each link of ${guest}`} is ${up ? "up" : "down"}.`),
     settings.backup_every && `${guest} is backed up every ${settings.backup_every}.`,
+    timeout === null && `${guest} has the shutdown timeout of its host.`,
+    typeof timeout === "number" && `${guest} is powered off if it takes more than ${timeout} s to shut down.`,
   ].filter((sentence) => typeof sentence === "string");
 }

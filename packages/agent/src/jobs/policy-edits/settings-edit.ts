@@ -49,6 +49,13 @@ export const settingsSchema = z.strictObject({
     .refine((text) => backupPeriodMs(text) !== undefined, "must be a period from 15m to 24h")
     .optional()
     .describe("How often the guest is backed up."),
+  shutdown_timeout: z
+    .int("must be whole seconds")
+    .min(0)
+    .max(86_400, "must be at most 24h")
+    .nullable()
+    .optional()
+    .describe("The seconds that it may take to shut down. With null, its host's setting applies."),
 });
 
 export type Settings = z.infer<typeof settingsSchema>;
@@ -91,6 +98,7 @@ function setList(editor: PromiseEditor, attribute: string, before: readonly stri
 
 function metaWith(meta: readonly string[], settings: Settings): readonly string[] {
   const { note, protect, priority, backup_every: period, labels = [], remove_labels: removed = [] } = settings;
+  const { shutdown_timeout: timeout } = settings;
   const values = {
     [noteTag]: note === undefined ? undefined : note === "" ? [] : [encodeNote(note)],
     [protectionTag]: protect === undefined ? undefined : protect ? ["yes"] : [],
@@ -99,6 +107,7 @@ function metaWith(meta: readonly string[], settings: Settings): readonly string[
     with: settings.with,
     prefer: settings.prefer,
     berth_backup_every: period && (backupPeriodMs(period) === backupPeriodMs("24h") ? [] : [period]),
+    berth_shutdown_timeout: timeout === undefined ? undefined : timeout === null ? [] : [String(timeout)],
     berth_backup: period && tagValues(meta, "berth_backup").filter((value) => value !== "off"),
   };
   const changed = Object.entries(values).flatMap(([tag, each]) => (Array.isArray(each) ? { tag, each } : []));
