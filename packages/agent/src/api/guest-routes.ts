@@ -23,7 +23,8 @@ export const guestRoutes: readonly Route[] = [
     async handle({ agent }, { guest }) {
       const snapshot = agent.snapshot();
       const guests = guest === undefined ? [...knownGuests(snapshot).keys()] : [guest];
-      return envelope("GuestDetailsList", snapshot.self, (await agent.details?.of(guests, snapshot, patience)) ?? []);
+      const items = await agent.details?.of(guests, snapshot, { ...patience, readsAddresses: guest !== undefined });
+      return envelope("GuestDetailsList", snapshot.self, items ?? []);
     },
   }),
   route({

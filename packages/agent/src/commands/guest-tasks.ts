@@ -7,9 +7,10 @@ import { isFound } from "@berth/records/disks";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { readHypervisor } from "../converge/import-guests.ts";
 import { definedXml, firstDefinition } from "../guests/definitions/next-definition.ts";
-import type { GuestRequest, GuestResponse } from "../guests/guest-calls.ts";
+import type { GuestDetails, GuestRequest, GuestResponse } from "../guests/guest-calls.ts";
 import { type GuestCall, guestCalls, type SnapshotItem } from "../guests/guest-calls.ts";
 import { LocalDetails } from "../guests/guest-details.ts";
+import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import { listFormerGuests } from "./delete/former-guests.ts";
 import { keptDisks } from "./delete/kept-disks.ts";
 import { localImageUsers } from "./shared/image-users.ts";
@@ -18,12 +19,17 @@ import { listNativeSnapshots, nativeImagesOf } from "./snapshots/native-snapshot
 import { listSnapshots, SnapshotCheck } from "./snapshots/snapshot-integrity.ts";
 import { taskRowOf } from "./task-table.ts";
 
+interface Dependencies extends TaskDependencies {
+  readonly hypervisors: TaskDependencies["hypervisors"] & Pick<HostHypervisors, "uris">;
+  readonly guestNetworks: { currentAddresses(guest: GuestId): Promise<readonly string[] | undefined> };
+}
+
 /** Serves the calls of `guest-calls.ts`, which change no disk, and sends them for the API's clients. */
 export class GuestTasks {
-  readonly #deps: TaskDependencies;
+  readonly #deps: Dependencies;
   readonly #details: LocalDetails;
 
-  constructor(deps: TaskDependencies) {
+  constructor(deps: Dependencies) {
     const details = new LocalDetails(deps, (disk) => deps.pools.sizeAt(disk));
     this.#deps = deps;
     this.#details = details;
@@ -39,11 +45,17 @@ export class GuestTasks {
       ),
       exportGuest: authorized(({ guest }) => this.#export(guest)),
       snapshots: (_from, { guest }) => this.#snapshots(guest),
-      guestDetails: async (_from, { guests, fresh }) => {
+      guestDetails: async (_from, { guests, fresh, addresses }) => {
         if (!deps.domains.isReachable) throw refusal("its hypervisor does not respond");
         // A command asks for fresh details before it plans its tasks.
         if (fresh) for (const guest of guests) await deps.preparer.redefine(guest);
-        return { items: await details.read(guests, fresh) };
+        const [items, found] = await Promise.all([
+          details.read(guests, fresh),
+          Promise.all(addresses ? guests.map((guest) => deps.guestNetworks.currentAddresses(guest)) : []),
+        ]);
+        const withAddresses = (item: GuestDetails, known = found[guests.indexOf(item.name)]) =>
+          known === undefined ? item : { ...item, addresses: known };
+        return { items: items.map((item) => withAddresses(item)) };
       },
       hostHas: async (_from, request) => ({ has: await this.#has(request) }),
       keptDisks: (_from, request) => keptDisks(deps, request),
@@ -107,9 +119,13 @@ export class GuestTasks {
   }
 
   async #has({ kind, name }: GuestRequest<"hostHas">): Promise<boolean> {
-    const { domains, config } = this.#deps;
-    if (kind === "network")
-      return domains.observation?.what.networks.some((each) => each.name === name && each.active) === true;
+    const { hypervisors, config } = this.#deps;
+    if (kind === "network") {
+      // The regular poll reads only the guests, so it misses a network that was started or stopped with virsh.
+      const observe = async (uri: string) => (await hypervisors.connections.get(uri)).observe({ skipMonitor: true });
+      const all = await Promise.all(hypervisors.uris.map(observe));
+      return all.some(({ networks }) => networks.some((each) => each.name === name && each.active));
+    }
     if (kind === "bridge")
       return config.embedded || (!name.includes("/") && existsSync(`/sys/class/net/${name}/bridge`));
     return (await inspect(this.#deps, [name])).every(isFound);

@@ -50,6 +50,8 @@ const details = z.object({
   cpu_percent: amount.optional(),
   /** What the guest's process occupies of its host's memory. */
   memory_used_bytes: amount.optional(),
+  /** Set if they were requested, and the guest runs. */
+  addresses: z.array(text).readonly().optional(),
   ...hardware.shape,
   /** Set if the guest will have other hardware after its next start. */
   next_start: hardware.optional(),
@@ -234,7 +236,7 @@ export const guestCalls = declareCalls(hostCallDefaults, {
   ],
   /** `fresh` bypasses the caches. Guests that the host does not have are left out. */
   guestDetails: [
-    z.object({ guests: z.array(guest).max(100), fresh: z.boolean().optional() }),
+    z.object({ guests: z.array(guest).max(100), fresh: z.boolean().optional(), addresses: z.boolean().optional() }),
     z.object({ items: z.array(details) }),
     { timeoutMs: 20_000 },
   ],

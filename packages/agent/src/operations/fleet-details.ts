@@ -39,6 +39,8 @@ export interface Patience {
   readonly maxAgeMs: number;
   /** With 0, waits only if a guest's host has yet to be found. */
   readonly waitMs: number;
+  /** The hosts also ask the guest agents for their addresses. */
+  readonly readsAddresses?: boolean;
 }
 
 const hasNotRun = "it has not run on any host";
@@ -78,7 +80,7 @@ export class FleetDetails {
   async of(
     guests: readonly GuestId[],
     snapshot: AgentSnapshot,
-    { maxAgeMs, waitMs }: Patience,
+    { maxAgeMs, waitMs, readsAddresses = false }: Patience,
   ): Promise<readonly DetailsItem[]> {
     const nowMs = performance.now();
     for (const [guest, { askedMs }] of this.#entries) if (nowMs - askedMs > keptMs) this.#entries.delete(guest);
@@ -99,7 +101,7 @@ export class FleetDetails {
         return entry?.host !== host || (!entry.isPending && nowMs - entry.askedMs >= maxAgeMs);
       });
       const candidates = host === null ? hypervisors.filter(isReachable).sort() : [host];
-      while (due.length > 0) this.#ask(host, candidates, due.splice(0, guestsPerCall));
+      while (due.length > 0) this.#ask(host, candidates, due.splice(0, guestsPerCall), readsAddresses);
       asked.push(...names.flatMap((name) => this.#entries.get(name) ?? []));
     }
     const isSearch = waitMs === 0 && asked.some(({ host }) => host === null);
@@ -116,13 +118,15 @@ export class FleetDetails {
     return Object.keys(settled).length > 0 ? { ...item, settled_disks: settled } : item;
   }
 
-  #ask(host: HostId | null, candidates: readonly HostId[], guests: GuestId[]): void {
+  #ask(host: HostId | null, candidates: readonly HostId[], guests: GuestId[], addresses: boolean): void {
     let unknown = host === null ? hasNotRun : `${host} has no definition of it`;
     const ask = (candidate: HostId) =>
-      this.#deps.rpc.call(candidate, "guestDetails", { guests }).catch((error: unknown) => {
-        unknown = reasonOf(error);
-        return { items: [] };
-      });
+      this.#deps.rpc
+        .call(candidate, "guestDetails", { guests, ...(addresses && { addresses }) })
+        .catch((error: unknown) => {
+          unknown = reasonOf(error);
+          return { items: [] };
+        });
     const response = Promise.all(candidates.map(ask)).then((answers) => answers.flatMap(({ items }) => items));
     for (const name of guests) {
       const earlier = this.#entries.get(name);

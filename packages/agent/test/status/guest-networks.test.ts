@@ -80,3 +80,15 @@ test("a dead uplink is published and logged when it begins and ends", async () =
   expect(h.last()).not.toHaveProperty("guests.0.deadUplink");
   expect(h.logged.map(({ code }) => code)).toEqual(["UPLINK_LOST", "UPLINK_BACK"]);
 });
+
+test("a request gets an address that the guest agent has had since the last read, and repeats no recent read", async () => {
+  const answering: string[] = [];
+  const h = host(1, answering);
+  await h.pass(1_800);
+  answering.push("g0");
+  expect(await h.service.currentAddresses("g0")).toEqual(["192.0.2.99", "192.0.2.7"]);
+  const before = { ...h.calls };
+  expect(await h.service.currentAddresses("g0")).toHaveLength(2);
+  expect(h.calls).toEqual(before);
+  expect(await h.service.currentAddresses("other")).toBeUndefined();
+});

@@ -3,6 +3,7 @@ import type { GuestId } from "@berth/claims";
 import { addressesMax, type GuestProbes, type GuestWiring } from "@berth/drivers/guest-probes";
 import { isActive } from "@berth/model";
 import { type GuestNetworkReport, maxNoticeLength } from "@berth/p2p/agent-notice";
+import { settledWithin } from "@berth/runtime/process/settled-within";
 import type { HostContext } from "../../core/host-context.ts";
 import { Uplinks } from "../../core/host-facts/uplinks.ts";
 import { ReplicatedValue } from "../../core/replicated-value.ts";
@@ -22,6 +23,8 @@ interface Tracked {
   /** Time of the guest's last start, arrival, resume or reboot, on the boot-time clock. */
   sinceMs: number;
   dueMs: number;
+  /** When an operator's request last caused a read. */
+  requestedMs: number;
 }
 
 const readsPerTick = 8;
@@ -31,6 +34,8 @@ const agentCallsMax = 3;
 const bootingMs = 180_000;
 const intervalMinMs = 2_000;
 const intervalMaxMs = 900_000;
+/** Shorter than the time for which a request waits for the details of a guest. */
+const requestWaitMs = 1_500;
 const uplinkTicks = 5;
 /** Pause after publishing, per guest and peer, because the whole report goes to every peer. */
 const pausePerCopyMs = 2;
@@ -44,7 +49,7 @@ export class GuestNetworks implements Service {
   readonly #tracked = new Map<GuestId, Tracked>();
   readonly #reading = new Set<GuestId>();
   readonly #awaitingAgent = new Map<GuestId, () => Promise<void>>();
-  readonly #askingAgent = new Set<GuestId>();
+  readonly #askingAgent = new Map<GuestId, Promise<void>>();
   #notice: NoticeOf<"guest-networks"> | undefined;
   #hasChanged = false;
   #publishMs = 0;
@@ -69,7 +74,14 @@ export class GuestNetworks implements Service {
     const sinceMs = clock.now().bootMs;
     for (const { name: guest, run, state } of domains.byName.values())
       if (state === "running" && !this.#tracked.has(guest) && policy.guests.has(guest))
-        this.#tracked.set(guest, { guest, run, found: { agent: [], lease: [], arp: [] }, sinceMs, dueMs: 0 });
+        this.#tracked.set(guest, {
+          guest,
+          run,
+          found: { agent: [], lease: [], arp: [] },
+          sinceMs,
+          dueMs: 0,
+          requestedMs: Number.NEGATIVE_INFINITY,
+        });
   }
 
   guestsByDevice(): ReadonlyMap<string, readonly GuestId[]> {
@@ -83,6 +95,22 @@ export class GuestNetworks implements Service {
     const tracked = this.#tracked.get(guest);
     this.withAgent.delete(guest);
     if (tracked !== undefined) Object.assign(tracked, { sinceMs: this.#deps.clock.now().bootMs, dueMs: 0 });
+  }
+
+  /** Reads a running guest's addresses ahead of their time. A guest agent that is slow keeps its last answer. */
+  async currentAddresses(guest: GuestId): Promise<readonly string[] | undefined> {
+    const { clock, domains } = this.#deps;
+    const [tracked, nowMs] = [this.#tracked.get(guest), clock.now().bootMs];
+    if (tracked === undefined) return undefined;
+    const isRecent = nowMs - tracked.requestedMs < intervalMinMs || this.#reading.has(guest);
+    if (!isRecent && domains.byName.get(guest)?.state === "running") {
+      tracked.requestedMs = nowMs;
+      await settledWithin(
+        requestWaitMs,
+        this.#read(tracked, nowMs).then(() => this.#askingAgent.get(guest)),
+      );
+    }
+    return addressesOf(tracked);
   }
 
   tick(): void {
@@ -138,11 +166,11 @@ export class GuestNetworks implements Service {
       if (this.#askingAgent.size >= agentCallsMax) return;
       if (this.#askingAgent.has(guest)) continue;
       this.#awaitingAgent.delete(guest);
-      this.#askingAgent.add(guest);
-      void ask().finally(() => {
+      const asked = ask().finally(() => {
         this.#askingAgent.delete(guest);
         this.#queryAgents();
       });
+      this.#askingAgent.set(guest, asked);
     }
   }
 
