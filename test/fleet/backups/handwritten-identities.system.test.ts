@@ -144,7 +144,7 @@ test("a guest returns without the disk that was detached while it was off, and a
   await backups.berth("backup create pub");
   await backups.berth("stop pub --yes");
   await backups.berth("rename pub bar");
-  expect(await backups.berth("restore bar --yes")).toContain("It stays off");
+  expect(await backups.berth("restore bar --yes")).toContain("bar is off: ");
   await backups.berth("delete bar --disks --yes");
   await backups.site.sh(`test -e ${detached}`);
 });

@@ -41,6 +41,19 @@ test("a move, its dry run and the API's plans name the rules that it breaks", as
   await expect.poll(() => hostOf("dns1"), waitOptions).toBe("h2");
 }, 300_000);
 
+test("status notes a guest that is not with its group, until the move that it names", async () => {
+  const finding = async () =>
+    (await api("h2").status()).items[0]?.findings.find(({ code }) => code === "AFFINITY_BROKEN");
+  const rules = async () => (await api("h2").status()).items[0]?.broken_rules?.map(({ rule }) => rule);
+  berth("h1", "move", "app", "--to", "h1");
+  await expect.poll(rules, waitOptions).toContain("with=shop");
+  expect((await finding())?.lines).toContain("cache on h3 breaks with=shop");
+  await expect.poll(() => hostOf("app"), waitOptions).toBe("h1");
+  berth("h1", "move", "app");
+  await expect.poll(() => hostOf("app"), waitOptions).toBe("h3");
+  await expect.poll(rules, waitOptions).not.toContain("with=shop");
+}, 300_000);
+
 test("a drain that keeps a group together names no rule", async () => {
   const { moves = [] } = await api("h3").operate({ command: { kind: "drain", migrate: {} }, dry_run: true });
   expect(moves.map(({ guest, broken_rules }) => [guest, broken_rules])).toEqual([
@@ -61,7 +74,7 @@ async function withRestart(host: string, line: string, sign: RegExp) {
 }
 
 test("a job is followed through a restart of the agent", async () => {
-  const { exitCode, stderr } = await withRestart("h1", "delete cache --yes", /is signed/);
+  const { exitCode, stderr } = await withRestart("h1", "delete cache --yes", /If you keep policy files/);
   expect(stderr).toContain("Waiting: no agent answers");
   expect(exitCode, stderr).toBe(0);
 }, 300_000);

@@ -26,8 +26,8 @@ const auditView: ListView<AuditEntry> = {
   kind: "AuditList",
   columns: [
     { title: "AT", cell: ({ at }) => at },
-    { title: "OPERATOR", cell: ({ operator }) => operator },
-    { title: "ACT", cell: ({ act }) => act },
+    { title: "OPERATOR", cell: ({ operator }) => operator, paddedMax: 16 },
+    { title: "ACT", cell: ({ act }) => act, paddedMax: 32 },
     { title: "REASON", cell: ({ reason }) => reason },
   ],
   name: ({ at }) => at,

@@ -8,7 +8,7 @@ import { CliError } from "../core/cli-error.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
 import { printOutcomes } from "../output/outcomes.ts";
-import { firstEditNote, reportPush, type SignOptions } from "../policy/sign.ts";
+import { firstEditNote, followPush, type SignOptions } from "../policy/sign.ts";
 import { progressOf } from "../waiting/operation-progress.ts";
 import { uninterrupted, waitUntil } from "../waiting/wait.ts";
 
@@ -119,14 +119,14 @@ async function printEntry({ log }: JobItem, index: number, given: SignOptions, s
   if (typeof entry === "string") return noteSentence(entry, session);
   // A command prints one outcome, also if it pushes twice.
   const isFirst = log.findIndex((each) => typeof each !== "string") === index;
-  const options = { ...given, wait: true, output: isFirst ? given.output : "table" } as const;
+  const options = { ...given, output: isFirst ? given.output : "table" } as const;
   if (entry.unchanged)
     return printOutcomes(
       [{ act: "policy push", target: `policy/${entry.number}`, outcome: "unchanged" }],
       options,
       session,
     );
-  await reportPush(entry, "asked", { act: "policy push", options }, session);
+  await followPush(entry, options, session);
   if (entry.first_edit) session.note(firstEditNote);
 }
 

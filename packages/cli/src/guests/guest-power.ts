@@ -8,6 +8,7 @@ import { addDryRunOption } from "../core/options.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions } from "../output/outcomes.ts";
+import { guestStateText } from "../views/guest-state.ts";
 import { type Progress, type Wait, waitUntil } from "../waiting/wait.ts";
 import {
   actOnGuests,
@@ -131,6 +132,6 @@ export async function awaitStart(
   const isDone = (copies: readonly GuestItem[]) =>
     copies.some(isUp) || copies.some(isStopped) || whyKeptDown(copies) !== undefined;
   const timeoutSeconds = parsePeriod("--timeout", timeout);
-  const up = (await awaitGuest({ guest, isDone, timeoutSeconds, what: "the start" }, client, session)).find(isUp);
-  session.note(up === undefined ? "It stays off; `berth explain` shows why." : `It is ${up.state} on ${up.host}.`);
+  const copies = await awaitGuest({ guest, isDone, timeoutSeconds, what: "the start" }, client, session);
+  session.note(guestStateText(guest, copies));
 }

@@ -20,6 +20,7 @@ import { awaitEffects } from "./await-effects.ts";
 import { inTurn } from "./await-turn.ts";
 import { asOwnError, fleetAccess } from "./fleet-access.ts";
 import { followJob, noteSentence } from "./follow-job.ts";
+import { noteResult } from "./job-result.ts";
 import { requireValid } from "./option-errors.ts";
 
 export interface JobOptions extends SignOptions {
@@ -33,7 +34,7 @@ export interface JobOptions extends SignOptions {
 const plansMax = 3;
 
 /** @param confirm called after the plan was shown, also in a dry run; it may refuse */
-export function runJob(
+export async function runJob(
   command: GuestCommand,
   options: JobOptions,
   session: Session,
@@ -42,7 +43,7 @@ export function runJob(
   if (options.plan !== undefined)
     requireValid(confirmationSchema, options.plan, `--plan: "${options.plan}" is no token`, "Copy it from a dry run.");
   const isUnattended = options.plan === undefined && (options.yes === true || session.terminal.prompter === undefined);
-  return inTurn(command, options, session, async (checkInterrupt) => {
+  const plan = await inTurn(command, options, session, async (checkInterrupt) => {
     for (let plans = 1; ; plans += 1)
       try {
         return await planAndFollow(command, options, session, checkInterrupt, confirm);
@@ -52,6 +53,8 @@ export function runJob(
         session.note("The plan has changed meanwhile, and is made again.");
       }
   });
+  if (options.dryRun !== true) await noteResult(command, options, session);
+  return plan;
 }
 
 async function planAndFollow(

@@ -11,6 +11,8 @@ export interface Column<T> {
   readonly ifAny?: boolean;
   /** Whether the cells are states, outcomes or severities, which are colored. @default false */
   readonly colored?: boolean;
+  /** A cell that is wider than this shifts the rest of its own row, and widens no other. @default no limit */
+  readonly paddedMax?: number;
 }
 
 export interface TableOptions {
@@ -32,10 +34,12 @@ export function renderTable<T>(columns: readonly Column<T>[], items: readonly T[
   );
   const titles = shown.map((column) => column.title);
   const widths = options.maxWidth === undefined ? fullWidths : narrowed(fullWidths, titles, rows, options.maxWidth);
+  // The lines of a folded cell must stay in their column.
+  const padded = widths === fullWidths ? widths.map((one, at) => Math.min(one, shown[at]?.paddedMax ?? one)) : widths;
   const line = (cells: readonly string[], paintCell: (text: string, index: number) => string): string =>
     cells
       .map((cell, index) => {
-        const gap = index === cells.length - 1 ? "" : " ".repeat((widths[index] ?? 0) - width(cell) + 2);
+        const gap = index === cells.length - 1 ? "" : " ".repeat(Math.max(0, (padded[index] ?? 0) - width(cell)) + 2);
         return paintCell(cell, index) + gap;
       })
       .join("")

@@ -14,7 +14,7 @@ import { requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
 import { addFleetOptions, stateDirOf } from "../membership/fleet-options.ts";
-import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
+import { addOutcomeOption, type CommandOutcome, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import { type Progress, waitUntil } from "../waiting/wait.ts";
 import { type Candidate, confirmPush, type PreviewOptions, showPush } from "./push-preview.ts";
 import { statesOf } from "./rollout-status.ts";
@@ -134,23 +134,46 @@ async function signRemotely(request: SignRequest, options: SignOptions, session:
   return readDocument(stateDir, number) as PolicyDocument;
 }
 
+type Pushed = Pick<PolicyDocument, "number" | "digest" | "first" | "from">;
+
+/** A rollout that takes longer than this is worth a note in a command that is about a guest. */
+const usualRolloutMs = 5_000;
+
+/** Waits for the push of a guest command, whose operator has no use for the policy's number. */
+export async function followPush(document: Pushed, options: SignOptions, session: Session): Promise<void> {
+  await waitForHosts(document, options, session, usualRolloutMs);
+  await printPush(document, "done", { act: "policy push", options }, session);
+}
+
 export async function reportPush(
-  document: Pick<PolicyDocument, "number" | "digest" | "first" | "from">,
+  document: Pushed,
   outcome: "asked" | "unchanged",
   { act, options }: Invocation,
   session: Session,
 ): Promise<void> {
-  const { number: signed, digest, first = null, from } = document;
+  const { number: signed, first = null } = document;
   const audience = first === null ? "every host" : `${first} only`;
   session.note(
     outcome === "unchanged"
       ? `That is already policy ${signed}, for ${audience}.`
       : `Policy ${signed} is signed, for ${audience}. Each host validates it before following it: see \`berth policy status\`.`,
   );
-  if (options.wait === true) await waitForHosts(document, options, session);
-  const details = { number: signed, digest, first };
+  if (options.wait === true) {
+    await waitForHosts(document, options, session);
+    session.note(`Policy ${signed} is in force on every reachable host that it was pushed to.`);
+  }
   const done = options.wait === true && outcome === "asked" ? "done" : outcome;
-  await printOutcomes([{ act, target: `policy/${signed}`, outcome: done, details }], options, session, from);
+  await printPush(document, done, { act, options }, session);
+}
+
+function printPush(
+  { number, digest, first, from }: Pushed,
+  outcome: CommandOutcome["outcome"],
+  { act, options }: Invocation,
+  session: Session,
+): Promise<void> {
+  const details = { number, digest, first: first ?? null };
+  return printOutcomes([{ act, target: `policy/${number}`, outcome, details }], options, session, from);
 }
 
 /** @throws CliError POLICY_INVALID if a host rejects the policy, NOT_DONE_YET */
@@ -158,15 +181,22 @@ async function waitForHosts(
   { number: signed, first }: Pick<PolicyDocument, "number" | "first">,
   options: SignOptions,
   session: Session,
+  quietMs = 0,
 ): Promise<void> {
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
+  const quietUntilMs = performance.now() + quietMs;
+  const pending = (left: string): Progress => ({
+    done: false,
+    left,
+    ...(performance.now() < quietUntilMs && { note: null }),
+  });
   const poll = async (): Promise<Progress> => {
     // An agent that is loading thousands of guests can take longer to respond than a request usually may.
     const deadlineMs = 1_000 * Math.min(60, Math.max(5, timeoutSeconds));
     const { rows, newest } = await statesOf(options, session, { deadlineMs });
     const isSeen =
       newest !== undefined && (newest.number > signed || (newest.number === signed && newest.first === first));
-    if (!isSeen) return { done: false, left: `waiting for this host's agent to receive policy ${signed}` };
+    if (!isSeen) return pending(`waiting for this host's agent to receive policy ${signed}`);
     const refused = rows.find(({ state }) => state === "refused");
     if (refused !== undefined) {
       throw new CliError("POLICY_INVALID", `${refused.host} does not follow policy ${signed}: ${refused.reason}`, {
@@ -176,8 +206,7 @@ async function waitForHosts(
     const behind = rows.filter(({ state }) => state === "behind").map(({ host }) => host);
     return behind.length === 0
       ? { done: true }
-      : { done: false, left: `waiting for ${behind.join(", ")} to follow policy ${signed}` };
+      : pending(`waiting for ${behind.join(", ")} to follow policy ${signed}`);
   };
   await waitUntil({ poll, timeoutSeconds, what: "the rollout", listedBy: await connect(options, session) }, session);
-  session.note(`Policy ${signed} is in force on every reachable host that it was pushed to.`);
 }
