@@ -25,7 +25,7 @@ import { countOutcomes, type PassReport, type PromiseReport } from "./pass-repor
 import { PromiseLocks } from "./promise-locks.ts";
 import { reportUnplanned } from "./promise-outcome.ts";
 import { PromiseRounds } from "./promise-rounds.ts";
-import { changeEvent, keptDeviceEvent } from "./reverts.ts";
+import { changeEvent } from "./reverts.ts";
 
 interface Dependencies extends Pick<HostContext, "domains" | "eventLog">, DiskClaimsDependencies {
   readonly ownership: Pick<HostContext["ownership"], "view" | "guest" | "owns">;
@@ -232,15 +232,10 @@ export class FleetPass {
       {
         dryRun: false,
         explain: false,
-        onEvent: (event) => {
-          const entry = changeEvent(event);
-          if (entry !== undefined) this.#deps.eventLog.write(entry);
-          // The regular poll reports a hypervisor that fails.
-          keptDeviceEvent(event, (guest) => hypervisors.of(guest)).then(
-            (kept) => kept && this.#deps.eventLog.write(kept),
-            () => {},
-          );
-        },
+        onEvent: (event) =>
+          void changeEvent(event, (guest) => hypervisors.of(guest)).then(
+            (entry) => entry && this.#deps.eventLog.write(entry),
+          ),
         pollOptions: { skipMonitor: true },
         ownership: (promises) => new Map(promises.filter(isGuest).map(({ name }) => [name, ownership(name)])),
         restrict,

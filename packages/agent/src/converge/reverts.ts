@@ -5,7 +5,7 @@ import { deviceKey, devicesIn, parseXml } from "@berth/domain-xml";
 import { driverOf, poolVolumes } from "@berth/drivers/driver-table";
 import type { Hypervisor } from "@berth/drivers/hypervisor";
 import { operands } from "@berth/model";
-import { needsGuestCooperation, type Plan } from "@berth/planner";
+import type { Plan } from "@berth/planner";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { diskHost } from "@berth/storage";
 import { requirementsBeyond } from "../readiness/guest-requirements.ts";
@@ -40,8 +40,10 @@ export async function findRevertObstacles(
   return obstacles;
 }
 
+type HypervisorOf = (guest: string) => Promise<Hypervisor>;
+
 /** Returns the event for a step that has changed an existing guest. */
-export function changeEvent(event: PassEvent): LogEvent | undefined {
+export async function changeEvent(event: PassEvent, hypervisorOf: HypervisorOf): Promise<LogEvent | undefined> {
   if (event.kind !== "step" || event.report?.result !== "done" || !("domain" in event.step)) return undefined;
   const { name: guest, step } = event;
   if (step.kind === "define-domain" && step.reverts !== undefined) {
@@ -57,6 +59,12 @@ export function changeEvent(event: PassEvent): LogEvent | undefined {
       guest,
       text: `autostart of ${guest} was on, and is now off: ${step.reason}`,
     };
+  if (step.kind === "change-device" && step.how === "detach") {
+    // The regular poll reports a hypervisor that fails.
+    const kept = await keptDevice(guest, step.xml, hypervisorOf).catch(() => undefined);
+    const text = `the running guest ${guest} has not released its ${kept}, and loses it at its next start at the latest`;
+    if (kept !== undefined) return { level: "info", code: "DEVICE_KEPT", guest, text };
+  }
   const isRedefined = step.kind === "define-domain" && step.tag === "next boot";
   if (!isRedefined && step.asks === undefined && step.kind !== "grow-volume") return undefined;
   const subject = isRedefined
@@ -68,24 +76,16 @@ export function changeEvent(event: PassEvent): LogEvent | undefined {
     level: "info",
     code: "GUEST_CHANGED",
     guest,
-    text: `${subject} was ${needsGuestCooperation(step) ? "asked to change" : "changed"} to match policy (${step.reason})`,
+    text: `${subject} was changed to match policy (${step.reason})`,
   };
 }
 
 /** libvirt waits a few seconds for a guest to release a device, and then reports success in any case. */
-export async function keptDeviceEvent(
-  event: PassEvent,
-  hypervisorOf: (guest: string) => Promise<Hypervisor>,
-): Promise<LogEvent | undefined> {
-  if (event.kind !== "step" || event.report?.result !== "done") return undefined;
-  const { name: guest, step } = event;
-  if (step.kind !== "change-device" || step.how !== "detach") return undefined;
+async function keptDevice(guest: string, xml: string, hypervisorOf: HypervisorOf): Promise<string | undefined> {
   const { texts } = await (await hypervisorOf(guest)).domainXml([guest], "active", { fresh: new Set([guest]) });
-  const [domain, device] = [parseXml(texts.get(guest) ?? ""), parseXml(step.xml)];
+  const [domain, device] = [parseXml(texts.get(guest) ?? ""), parseXml(xml)];
   if (!domain.ok || !device.ok) return undefined;
-  const key = deviceKey(device.root);
-  const isKept = devicesIn(domain.root).some((each) => each.name === device.root.name && deviceKey(each) === key);
-  if (!key || !isKept) return undefined;
-  const text = `the running guest ${guest} has not released its ${device.root.name} ${key}, and loses it at its next start at the latest`;
-  return { level: "info", code: "DEVICE_KEPT", guest, text };
+  const [{ name }, key] = [device.root, deviceKey(device.root)];
+  const isKept = key !== "" && devicesIn(domain.root).some((each) => each.name === name && deviceKey(each) === key);
+  return isKept ? `${name} ${key}` : undefined;
 }

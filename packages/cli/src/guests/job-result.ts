@@ -30,6 +30,9 @@ function subjectOf(command: GuestCommand): { readonly guest: string; readonly ma
   }
 }
 
+const staysOff = ({ promised, stopped, held_until }: GuestItem) =>
+  promised === "down" || (stopped ?? held_until) !== undefined;
+
 export async function noteResult(command: GuestCommand, options: AgentOptions & OutcomeOptions, session: Session) {
   const subject = subjectOf(command);
   if (subject === undefined || wantsData(options)) return;
@@ -39,7 +42,7 @@ export async function noteResult(command: GuestCommand, options: AgentOptions & 
     let copies: readonly GuestItem[] = [];
     const poll = async (): Promise<Progress> => {
       copies = await copiesOf(guest, client);
-      const isSettled = copies.some((copy) => isUp(copy) || (copy.stopped ?? copy.held_until) !== undefined);
+      const isSettled = copies.some((copy) => isUp(copy) || staysOff(copy));
       return isSettled || !mayStart ? { done: true } : { done: false, left: `${guest} does not run yet` };
     };
     const wait = { what: "the start", timeoutSeconds: startSeconds, periodMs: 200, mayTimeOut: true, quiet: true };

@@ -19,5 +19,5 @@ export function guestStateText(guest: string, copies: readonly CopyState[]): str
   if (unknown !== undefined) return `Whether ${guest} runs is unknown: ${unknown.state_reason}.`;
   if (stopped !== undefined) return `${guest} is off: it is ${stoppedText(stopped)}.`;
   if (promised === "down" || promised === "delete") return `${guest} is off: policy promises it "${promised}".`;
-  return `${guest} does not run yet; \`berth explain ${guestWord(guest)}\` shows why.`;
+  return `${guest} does not run; \`berth explain ${guestWord(guest)}\` shows why.`;
 }
