@@ -27,7 +27,10 @@ const close = () => click(":modal [name=Close]");
 beforeAll(async () => {
   await machines.open(["h1"]);
   machines.startGuest("h1", "web1");
+  // With ACPI, QEMU asks the guest to release a device, which this one never does.
   run(`set -e
+    virsh destroy web1; virsh dumpxml web1 | sed 's|</os>|&<features><acpi/></features>|' > /root/web1.xml
+    virsh define /root/web1.xml; virsh start web1
     dpkg -i /share/*.deb
     berth import --all --host any > /root/site.cf
     berth fleet init --profile standard
@@ -37,14 +40,18 @@ beforeAll(async () => {
   await succeeds("berth policy push /root/site.cf --wait");
   await succeeds("berth events | grep 'CLAIMED.*web1'");
   run("berth config set --fleet shutdown_timeout 1");
-  await logIn(machines.host("h1"), "root1");
-  await gainAdministrativeAccess();
-  await click("#guests tbody a", "web1");
 });
 
 afterAll(async () => {
   await browser?.close();
   await machines.close();
+});
+
+it("administrative access brings a guest's actions", async () => {
+  await logIn(machines.host("h1"), "root1");
+  await gainAdministrativeAccess();
+  await click("#guests tbody a", "web1");
+  await textOf("#guest").toContain("Detach");
 });
 
 it.each(["Change", "Attach", "Detach"])("a double click on %s opens one dialog", async (action) => {
@@ -71,12 +78,11 @@ it("Detach offers only the kinds of devices that the guest has, and suggests the
 });
 
 it("a disk that the guest does not release causes an event that says so", async () => {
-  run("berth stop web1 --yes; berth start web1");
   await fill("Detach", { device: "--disk", "--disk": "vdb" });
   await proceed(/vdb/);
   const events = run("berth events web1");
   expect(events).toMatch(/DEVICE_KEPT.*web1 has not released its disk vdb/);
-  expect(events).not.toMatch(/running guest web1 was changed.*(detach|remove)/);
+  expect(events).not.toMatch(/running guest web1 was changed.*(detach|remov|not in the policy)/);
 });
 
 it("a guest that ignores its shutdown gets the fleet's timeout, or the one from Settings", async () => {

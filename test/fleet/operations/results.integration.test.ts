@@ -23,7 +23,7 @@ test("a guest command ends with the guest's state, and only its JSON has the pol
   await found(thisCheckout, "standard", { shutdown_timeout: undefined });
   expect((await type("policy push --wait")).stderr).toMatch(/Policy 1 is in force.*\n$/);
   expect(await lastLine("set web --memory 128M")).toBe(`web runs on ${hostOf("web")}.`);
-  expect(await lastLine("new blog --pxe --memory 64M --push")).toMatch(/^blog runs on h\d\.$/);
+  expect(await lastLine("new blog --pxe --bridge br0 --memory 64M --push")).toMatch(/^blog runs on h\d\.$/);
   expect(await lastLine("delete blog --yes")).toBe("blog is deleted.");
   expect(JSON.parse((await type("set web --note shop -o json")).stdout).items).toEqual([
     {
