@@ -54,6 +54,14 @@ it("administrative access brings a guest's actions", async () => {
   await textOf("#guest").toContain("Detach");
 });
 
+// The page shows only the first steps of a timeline, so this comes before the other jobs.
+it("a restore is shown as planned work", async () => {
+  run("mkdir /srv/backup && berth backup setup /srv/backup --key-file /root/recovery.key; berth backup create web1");
+  expect(run("berth restore web1 --yes 2>&1")).toMatch(/web1 runs on h1\.\n?$/);
+  await textOf("main").toMatch(/berth restore web1.*h1 powered off web1.*h1 claimed web1/s);
+  await textOf("main").not.toMatch(/stale cop|took over/);
+});
+
 it.each(["Change", "Attach", "Detach"])("a double click on %s opens one dialog", async (action) => {
   const button = find(`#guest [name=${action}]`);
   await soon(`${button} != null`).toBe(true);
@@ -124,13 +132,6 @@ it("a network counts as active as soon as virsh has started it", async () => {
   expect(dryRun()).toContain("network lab is not active on h1");
   run("virsh net-start lab");
   expect(dryRun()).not.toContain("not active");
-});
-
-it("a restore is shown as planned work", async () => {
-  run("mkdir /srv/backup && berth backup setup /srv/backup --key-file /root/recovery.key; berth backup create web1");
-  expect(run("berth restore web1 --yes 2>&1")).toMatch(/web1 runs on h1\.\n?$/);
-  await textOf("main").toMatch(/berth restore web1.*h1 powered off web1.*h1 claimed web1/s);
-  await textOf("main").not.toMatch(/stale cop|took over/);
 });
 
 it("a new guest does not list the backups of a deleted one with its name", async () => {
