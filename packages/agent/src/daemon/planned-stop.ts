@@ -36,9 +36,12 @@ export async function prepareRestart(services: Services): Promise<void> {
   await delay(0);
 }
 
-function graceMs({ agent, config, policy }: Services, powersOff: boolean): number {
+function graceMs({ agent, config, ownership, policy }: Services, powersOff: boolean): number {
   if (powersOff) {
-    const ownMs = [...policy.guests.values()].flatMap(({ shutdownMs }) => shutdownMs ?? []);
+    // The lease delays the failover of this host's guests, so another host's slow guest does not count.
+    const ownMs = [...policy.guests].flatMap(([guest, { shutdownMs }]) =>
+      ownership.owns(guest) ? (shutdownMs ?? []) : [],
+    );
     const longestMs = Math.max(config.shutdownTimeoutMs ?? usualShutdownMs, ...ownMs);
     return agent.shutdownGraceSeconds && agent.shutdownGraceSeconds * 1_000 + longestMs;
   }
