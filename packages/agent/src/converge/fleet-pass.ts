@@ -232,10 +232,10 @@ export class FleetPass {
       {
         dryRun: false,
         explain: false,
-        onEvent: (event) => {
-          const entry = changeEvent(event);
-          if (entry !== undefined) this.#deps.eventLog.write(entry);
-        },
+        onEvent: (event) =>
+          void changeEvent(event, (guest) => hypervisors.of(guest)).then(
+            (entry) => entry && this.#deps.eventLog.write(entry),
+          ),
         pollOptions: { skipMonitor: true },
         ownership: (promises) => new Map(promises.filter(isGuest).map(({ name }) => [name, ownership(name)])),
         restrict,

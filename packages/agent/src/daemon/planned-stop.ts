@@ -36,10 +36,14 @@ export async function prepareRestart(services: Services): Promise<void> {
   await delay(0);
 }
 
-function graceMs({ agent, config }: Services, powersOff: boolean): number {
-  if (powersOff)
-    return (
-      agent.shutdownGraceSeconds && agent.shutdownGraceSeconds * 1_000 + (config.shutdownTimeoutMs ?? usualShutdownMs)
+function graceMs({ agent, config, ownership, policy }: Services, powersOff: boolean): number {
+  if (powersOff) {
+    // The lease delays the failover of this host's guests, so another host's slow guest does not count.
+    const ownMs = [...policy.guests].flatMap(([guest, { shutdownMs }]) =>
+      ownership.owns(guest) ? (shutdownMs ?? []) : [],
     );
+    const longestMs = Math.max(config.shutdownTimeoutMs ?? usualShutdownMs, ...ownMs);
+    return agent.shutdownGraceSeconds && agent.shutdownGraceSeconds * 1_000 + longestMs;
+  }
   return existsSync(finalStopPath(agent.runDir)) ? 0 : agent.restartGraceSeconds * 1_000;
 }
