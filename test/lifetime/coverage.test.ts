@@ -50,7 +50,10 @@ test("each command of the CLI is drawn or exempted", async () => {
 
 test("each job of the API is drawn or exempted", () => {
   const kinds = guestCommandSchema.options.map(({ shape }) => shape.kind.value);
-  expectCovered(kinds, sentKinds("job"), {});
+  expectCovered(kinds, sentKinds("job"), {
+    "It succeeds only on a whole operating system, which virt-v2v converts for minutes. The suite vmware does that.":
+      "import",
+  });
 });
 
 test("each operator command of the API is drawn or exempted", () => {

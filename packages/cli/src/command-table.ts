@@ -116,7 +116,7 @@ export const commandTable: readonly CommandEntry[] = [
   {
     name: "import",
     group: "Policy commands:",
-    summary: "generate policy from this host's existing guests",
+    summary: "generate policy from this host's existing guests, or convert an OVA",
     load: () => import("./commands/import.ts"),
   },
   {

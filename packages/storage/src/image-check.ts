@@ -144,7 +144,7 @@ function rawProblem(header: Buffer, size: number, use: ImageRequest["use"]): Ref
   if (header.toString("latin1", 257, 262) === "ustar")
     return refused(
       "is a tar archive, such as an OVA",
-      "Unpack it with `tar -xf`. Convert an OVA with virt-v2v: docs/other-tools.md#vmware.",
+      "Unpack it with `tar -xf`. Import an OVA with `berth import --ova`: docs/other-tools.md#vmware.",
     );
   const statedBytes = use === "medium" ? volumeBytes(header) : partitionedBytes(header);
   return statedBytes > size

@@ -214,8 +214,6 @@ const table = {
       fdisk: "/usr/sbin/sfdisk",
       e2fsprogs: "/usr/sbin/mkfs.ext4",
       "virt-v2v": "/usr/bin/virt-v2v",
-      nbdkit: "/usr/bin/nbdkit",
-      "libnbd-bin": "/usr/bin/nbdcopy",
     },
     download: { path: ovaFiles, fetch: buildOva },
   },

@@ -252,7 +252,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     needs: ["libvirt", "vm-image", "latest-package"],
   },
   vmware: {
-    description: "a Debian guest from an OVA, through virt-v2v and an import into a pool, until it fails over",
+    description: "imports of OVAs through virt-v2v: failed ones, and a Debian guest until it fails over",
     files: ["test/manual/vmware/*.test.ts"],
     needs: ["libvirt", "systemd-host", "fuse", "ova"],
   },

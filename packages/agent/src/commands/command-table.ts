@@ -12,6 +12,7 @@ import type { CommandRow } from "./guest-command.ts";
 import { attach } from "./hardware/attach.ts";
 import { detach } from "./hardware/detach.ts";
 import { set } from "./hardware/set.ts";
+import { importOva } from "./import/import.ts";
 import { newGuest } from "./new/new.ts";
 import { rename } from "./rename/rename.ts";
 import { createSnapshot, deleteSnapshot, revertSnapshot } from "./snapshots/snapshot.ts";
@@ -37,6 +38,7 @@ const rows = [
   deleteBackups,
   testBackup,
   restore,
+  importOva,
 ] as const;
 
 type Request = (typeof rows)[number]["request"];

@@ -5,6 +5,7 @@ import { backupTasks } from "./backups/tasks.ts";
 import { cloneTasks } from "./clone/tasks.ts";
 import { deleteTasks } from "./delete/tasks.ts";
 import { hardwareTasks } from "./hardware/tasks.ts";
+import { importTasks } from "./import/tasks.ts";
 import { newGuestTasks } from "./new/tasks.ts";
 import { renameTasks } from "./rename/tasks.ts";
 import type { TaskRow, TaskRows } from "./shared/task-context.ts";
@@ -20,6 +21,7 @@ const rows: TaskRows<GuestTask["kind"]> = {
   ...deleteTasks,
   ...volumeTasks,
   ...backupTasks,
+  ...importTasks,
 };
 
 export function taskRowOf({ kind }: GuestTask): TaskRow<GuestTask> {

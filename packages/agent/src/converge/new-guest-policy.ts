@@ -14,7 +14,7 @@ const guards = [
 ] as const;
 
 /** @throws UserDataError */
-export function newGuestPolicy(guest: NewGuest, appending?: Appending): string {
+export function newGuestPolicy(guest: NewGuest, appending?: Appending, isDown = false): string {
   const { name, image, network, devices = [] } = guest;
   const label = freeLabel(
     canonify(name) === name ? `guest_${name}` : `guest_${canonify(name)}_${shortDigest(name)}`,
@@ -44,7 +44,7 @@ guest_environments:
     ${quoted(name)}
       environment_type      => "kvm",
       environment_host      => ${quoted(guest.hostClass)},
-      environment_state     => "create",
+      environment_state     => "${isDown ? "down" : "create"}",
       environment_resources => ${label},${nic && `\n      environment_interface => ${label},`}
       meta                  => { ${tags.map(quoted).join(", ")} };
 }

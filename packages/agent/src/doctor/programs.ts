@@ -18,7 +18,7 @@ const essential = (programs: string): ProgramPackage => ({ programs, relation: "
 /** Keyed by Debian package. Storage backends and fence devices name their own package when a program is missing. */
 export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   coreutils: essential(
-    "b2sum base64 cat chmod cp cut date dd dirname env head ln ls mkdir mkfifo mktemp mv nice readlink realpath rm rmdir seq sha256sum sleep sort stat sync tail test timeout touch uname",
+    "b2sum base64 cat chmod cp cut date dd dirname env head ln ls mkdir mkfifo mktemp mv nice readlink realpath rm rmdir seq sha1sum sha256sum sha512sum sleep sort stat sync tail test timeout touch uname",
   ),
   "base-files": essential("awk"),
   bsdutils: essential("logger"),
@@ -31,7 +31,7 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   "perl-base": { programs: "perl", relation: "essential" },
   sed: essential("sed"),
   tar: essential("tar"),
-  "util-linux": essential("blkdiscard blockdev chrt dmesg flock ionice setpriv wdctl"),
+  "util-linux": essential("blkdiscard blockdev chrt dmesg flock ionice setpriv setsid wdctl"),
   passwd: { programs: "groupadd", relation: "Depends" },
   attr: { programs: "setfattr", relation: "Recommends", neededBy: "guests" },
   iproute2: { programs: "ip ss", relation: "Recommends", neededBy: "guests" },
@@ -39,7 +39,7 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   mount: { programs: "mount umount", relation: "Recommends", neededBy: "guests" },
   "qemu-utils": { programs: "qemu-img qemu-io qemu-nbd", relation: "Recommends", neededBy: "guests" },
   systemd: {
-    programs: "journalctl systemctl systemd-detect-virt systemd-notify",
+    programs: "journalctl systemctl systemd-detect-virt systemd-notify systemd-run",
     relation: "Recommends",
     neededBy: "/run/systemd/system",
   },
@@ -55,6 +55,7 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   openssl: { programs: "openssl", relation: "Suggests" },
   "openssh-client": { programs: "ssh", relation: "Suggests" },
   "sg3-utils": { programs: "sg_persist", relation: "Suggests" },
+  "virt-v2v": { programs: "virt-v2v-in-place", relation: "Suggests" },
   "xen-utils-common": { programs: "xl", relation: "Suggests", neededBy: "/proc/xen/privcmd" },
 };
 

@@ -192,6 +192,9 @@ const task = z.discriminatedUnion("kind", [
     modifiedMs: z.record(text, z.number()),
   }),
   z.object({ kind: z.literal("test-backup"), of: guest, source, waitSeconds: z.int().optional() }),
+  /** `stamp` identifies the file that the plan has read. */
+  z.object({ kind: z.literal("convert-ova"), path, pool: text, id: z.guid(), stamp: text.optional() }),
+  z.object({ kind: z.literal("await-promise") }),
 ]);
 
 const taskPlan = z.object({
@@ -211,6 +214,17 @@ const taskPlan = z.object({
   needsStop: z.boolean().optional(),
   /** Absent if a restore finds nothing to do. */
   restored: restored.optional(),
+  /** The guest in an OVA. `disks` has the `<disk>` of each new volume. */
+  imported: z
+    .object({
+      stamp: text,
+      cpus: z.int(),
+      memoryMib: z.int(),
+      isUefi: z.boolean(),
+      disks: z.array(text),
+      nics: z.array(z.object({ mac: text.optional(), network: text })),
+    })
+    .optional(),
   guestId: text.optional(),
 });
 

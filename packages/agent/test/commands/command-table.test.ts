@@ -40,6 +40,7 @@ const examples: readonly [GuestCommand, string, boolean, boolean][] = [
   [{ kind: "delete-backups", guest, backups: ["a"] }, "backup delete web1", false, false],
   [{ kind: "test-backup", guest }, "backup test web1", false, false],
   [{ kind: "restore", guest, as: "web2" }, "restore web1 --as web2", false, false],
+  [{ kind: "import", ova: "/root/erp.OVA", pool: "main" }, "import erp", false, false],
 ];
 
 test("every row has an example", () => {

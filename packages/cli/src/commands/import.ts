@@ -8,6 +8,8 @@ import { CliError } from "../core/cli-error.ts";
 import { readHostConfig } from "../core/host-config.ts";
 import { addHostOptions, addOutputOptions, type HostOptions, outputChoice } from "../core/options.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
+import { addPlanOption } from "../guests/change-options.ts";
+import type { OvaOptions } from "../guests/import-ova.ts";
 import { pinAdvice } from "../guests/pin-advice.ts";
 import { refuseMissing } from "../lists/host-lists.ts";
 import type { ListView } from "../output/list-view.ts";
@@ -15,6 +17,7 @@ import type { SignOptions } from "../policy/sign.ts";
 
 type ImportOptions = HostOptions &
   SignOptions &
+  OvaOptions &
   OutputChoice & {
     readonly all?: true;
     readonly push?: true;
@@ -24,10 +27,10 @@ type ImportOptions = HostOptions &
   };
 
 export function define(command: Command, session: Session): void {
-  command.argument("[guest...]", "guests to generate policy for; their networks are included");
+  command.argument("[guest...]", "guests to generate policy for, with their networks; with --ova, the new name");
   addHostOptions(addOutputOptions(command))
     .option("--all", "all running and paused guests")
-    .option("--host <class>", "class of the hosts that may run them (default: this host's name)")
+    .option("--host <class>", "class of the hosts that may run them (default: this host's name; with --ova, any)")
     .option("--bundle <name>", "write only a bundle of this name, to add to an existing policy")
     .option("--placement-only", "state only where and whether each guest runs, and not its definition")
     .addOption(
@@ -37,15 +40,32 @@ export function define(command: Command, session: Session): void {
         "embedded",
       ]),
     )
-    .option("-n, --dry-run", "with --push: only say what would happen")
-    .option("-y, --yes", "with --push: do not ask for confirmation")
-    .option("--timeout <period>", "with --push: how long to wait for the hosts", "5m")
-    .option("--operator <name>", "with --push: operator name for the audit trail (default: the current user)")
+    .addOption(
+      new Option("--ova <file>", "instead: convert a guest that VMware has exported, and leave it stopped").conflicts([
+        "all",
+        "bundle",
+        "placementOnly",
+        "uri",
+        "embedded",
+      ]),
+    )
+    .option("--pool <name>", "with --ova: the pool of its disks")
+    .option("--network <name>", "with --ova: the virtual network of its interfaces (default: default)")
+    .addOption(new Option("--bridge <name>", "with --ova: a bridge of the hosts instead").conflicts("network"));
+  addPlanOption(command)
+    .option("-n, --dry-run", "with --push or --ova: only say what would happen")
+    .option("-y, --yes", "with --push or --ova: do not ask for confirmation")
+    .option("--timeout <period>", "with --push or --ova: how long to wait for the hosts", "5m")
+    .option("--operator <name>", "with --push or --ova: operator name for the audit trail (default: the current user)")
     .addHelpText("after", help)
     .action((guests: string[], options: ImportOptions) => writePolicy(guests, options, session));
 }
 
 async function writePolicy(typed: readonly string[], options: ImportOptions, session: Session): Promise<void> {
+  if (options.ova !== undefined)
+    return (await import("../guests/import-ova.ts")).importOva(options.ova, typed, options, session);
+  const stray = ["pool", "network", "bridge", "plan"].find((name) => name in options);
+  if (stray !== undefined) throw new CliError("USAGE", `--${stray} needs --ova`);
   const all = options.all === true;
   if (all && typed.length > 0) throw new CliError("USAGE", "give either guest names or --all, not both");
   if (options.push === true) return (await import("../guests/push-import.ts")).pushImport(typed, options, session);
@@ -108,7 +128,7 @@ const importView: ListView<Existing> = {
 };
 
 const help = `
-Without --push this changes nothing: the policy goes to stdout, and notes about it to stderr.
+Without --push or --ova this changes nothing: the policy goes to stdout, and notes about it to stderr.
   berth import --all > guests.cf
   berth plan guests.cf               nothing to do: the guests match the policy
 
@@ -116,4 +136,9 @@ By default the policy states each guest's whole definition, and Berth reverts la
 --placement-only you go on editing with virsh or virt-manager, and the edits follow the guest from host to host.
 
 A guest that is off is imported only if you name it, and is promised to stay off.
+
+With --ova, a job on this host converts the guest with virt-v2v, and writes its disks into the pool. The guest keeps its
+MAC addresses, CPUs, memory and type of firmware. By default it is named after the file.
+  berth import --ova erp.ova --pool main --bridge br0
+  berth start erp                    once the original is off
 `;

@@ -63,6 +63,10 @@ const traits = {
   restore: { gives: "created", isReversible: true, runsAnywhere: true },
   /** Gives a guest that is off its restored disks and firmware state. */
   "use-restored": { isRepeatable: true, runsAnywhere: true },
+  /** Fills new volumes from an OVA. */
+  "convert-ova": { gives: "created", isReversible: true, runsAnywhere: true },
+  /** Waits until its host follows the policy that promises a new guest, so that the guest can be stopped. */
+  "await-promise": { isRepeatable: true, runsAnywhere: true },
 } satisfies Record<string, StepTraits>;
 
 export type StepKind = keyof typeof traits;

@@ -14,6 +14,7 @@ const commands: Record<string, StepKind[]> = {
   "backup verify": ["verify-backups"],
   restore: ["restore", "stop", "use-restored", "start", "policy"],
   "backup delete": ["delete-backups"],
+  import: ["convert-ova", "policy", "await-promise", "stop", "policy"],
   "backup test": ["test-backup"],
   "restore --undo": ["check-former", "stop", "use-restored", "start", "policy"],
   "refresh of a spare copy": ["restore", "stop", "use-restored", "start", "policy", "delete-copy"],

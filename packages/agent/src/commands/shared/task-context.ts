@@ -65,7 +65,7 @@ export interface PlannedTask extends TaskPlan {
 export interface TaskControl {
   /** Aborts when the operator cancels, the agent stops or the host loses its lease. */
   readonly signal: AbortSignal;
-  onProgress(fraction: number, activity?: "zeroing" | "copying" | "comparing" | "verifying"): void;
+  onProgress(fraction: number, activity?: "zeroing" | "copying" | "comparing" | "verifying" | "converting"): void;
   warn(text: string): void;
   /** Replaces the intent at a quorum. Rejects if there is none, or if another host has taken the job over. */
   save(intent: object): Promise<void>;

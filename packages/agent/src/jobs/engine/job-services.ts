@@ -2,6 +2,7 @@ import type { Host } from "@berth/claims";
 import type { RecordStore } from "@berth/fleet/store/record-store";
 import type { FleetAccess } from "../../commands/fleet-access.ts";
 import type { GuestTasks } from "../../commands/guest-tasks.ts";
+import { conversionSweep } from "../../commands/import/conversion-directories.ts";
 import { type InspectionDependencies, serveInspections } from "../../commands/inspections.ts";
 import type { HostContext } from "../../core/host-context.ts";
 import type { Caller } from "../../core/rpc.ts";
@@ -44,7 +45,7 @@ export function createJobServices(deps: Dependencies, source: SnapshotSource) {
     list: parts.jobList,
     store: parts.jobStore,
     signing: parts.jobSigning,
-    services: [parts.jobStore, parts.jobSigning, jobEngine],
+    services: [conversionSweep(deps), parts.jobStore, parts.jobSigning, jobEngine],
   };
 }
 

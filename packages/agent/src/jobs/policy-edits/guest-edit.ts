@@ -25,7 +25,7 @@ const size = z.int().optional();
 
 /** `key` is the target of a disk, or the MAC address of an interface. */
 export const guestEditSchema = z.discriminatedUnion("kind", [
-  z.object({ kind: z.literal("new"), guest: newGuestSchema }),
+  z.object({ kind: z.literal("new"), guest: newGuestSchema, isDown: z.boolean().optional() }),
   z.object({
     kind: z.literal("clone"),
     name: text,
@@ -81,7 +81,7 @@ export async function applyEdit(
     const tags = [...(edit.guest.tags ?? []), created(guest)];
     // User data can unpack to megabytes of YAML, so it is checked only here, outside the agent's main thread.
     return draft
-      .append([guest], (appending) => newGuestPolicy({ ...edit.guest, tags }, appending))
+      .append([guest], (appending) => newGuestPolicy({ ...edit.guest, tags }, appending, edit.isDown))
       .catch((error: unknown) => {
         if (!(error instanceof UserDataError)) throw error;
         throw new AgentError("FIELD_INVALID", `command.definition.userData: ${error.message}`, {

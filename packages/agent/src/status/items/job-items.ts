@@ -19,7 +19,7 @@ export interface JobItem {
   readonly step: StepKind | null;
   /** The completed fraction of the step. Only the job's host knows it. */
   readonly progress: number | null;
-  /** What `progress` measures, if the step has several parts: `zeroing`, `copying` or `comparing`. */
+  /** What `progress` measures, in a step of several parts: `zeroing`, `copying`, `comparing`, `verifying` or `converting`. */
   readonly activity?: string;
   /** The estimated rest of that work, once it has taken a few seconds. */
   readonly seconds_left?: number;
