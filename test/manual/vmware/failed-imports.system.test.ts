@@ -81,7 +81,8 @@ async function beginConversion() {
 }
 
 async function expectUndone(job: string) {
-  await soon(() => expect(host().must(`berth describe job/${job} -o json`)).toMatch(/"state": ?"undone"/));
+  const read = `curl -s --unix-socket /run/berth/agent.sock http://berth/v1/jobs/${job}`;
+  await soon(() => expect(host().must(read)).toMatch(/"state": ?"undone"/));
   expect(traces()).toBe("");
 }
 

@@ -28,11 +28,10 @@ const messageCharsMax = 400;
 const messageSchema = z.object({ type: z.string(), message: z.string() });
 type Message = z.infer<typeof messageSchema>;
 
-/** Before release 2.6, virt-v2v-in-place reports these facts only in words. */
+/** virt-v2v-in-place 2.2 reports these facts only in words. */
 const facts = {
   hasBooted: "Inspecting the source",
   hasVirtio: "This guest has virtio drivers installed.",
-  needsUefi: "This guest requires UEFI on the target to boot.",
 } as const;
 
 /** The conversion runs programs of the guest, so its machine gets no route out. libguestfs prefers passt to QEMU's own. */
@@ -100,8 +99,6 @@ export async function runConverter(run: ConverterRun): Promise<readonly string[]
       "has a guest in which virt-v2v could not install the virtio drivers",
       "for Windows, put them in /usr/share/virtio-win",
     );
-  if (knows("needsUefi") && !ova.isUefi)
-    throw ovaProblem(ova.path, "has a guest that boots only with UEFI, but does not say so", "export it with ovftool");
   return [...new Set(textsOf("warning"))].slice(0, warningsMax).map((text) => `virt-v2v: ${text}`);
 }
 
@@ -117,7 +114,7 @@ function sourceXml({ ova, images }: ConverterRun): string {
   return writeXml(
     newElement("domain", { type: "vmware" }, [
       newElement("name", {}, ["guest"]),
-      newElement("os", { firmware: ova.isUefi ? "efi" : undefined }, [newElement("type", {}, ["hvm"])]),
+      newElement("os", { firmware: ova.isUefi ? "efi" : "bios" }, [newElement("type", {}, ["hvm"])]),
       newElement("devices", {}, disks),
     ]),
   );
