@@ -67,6 +67,8 @@ export async function runConverter(run: ConverterRun): Promise<readonly string[]
   const env = {
     PATH: `${writable}/bin:${process.env.PATH}`,
     TMPDIR: writable,
+    // supermin unpacks the appliance as root, but has no right to change owners.
+    TAR_OPTIONS: "--no-same-owner",
     LIBGUESTFS_CACHEDIR: writable,
     LIBGUESTFS_BACKEND: "direct",
     LIBGUESTFS_HV: `${writable}/bin/qemu`,
