@@ -58,10 +58,9 @@ it.each([
   expect(traces()).toBe("");
 });
 
-it("a host without virt-v2v names the package", () => {
-  const program = "/usr/bin/virt-v2v-in-place";
-  const { output } = run(`mv ${program} /root; ${importOf("blank")}; mv /root/virt-v2v-in-place ${program}`);
-  expect(output).toContain("install the package virt-v2v");
+it.each(["virt-v2v-in-place", "nbdkit"])("a host without %s names the packages", (program) => {
+  const { output } = run(`mv /usr/bin/${program} /root; ${importOf("blank")}; mv /root/${program} /usr/bin`);
+  expect(output).toContain(`h1 lacks ${program}; install the packages virt-v2v and nbdkit`);
 });
 
 it("a guest that virt-v2v cannot convert gets its reason, and leaves nothing", { timeout: 600_000 }, () => {

@@ -39,8 +39,8 @@ beforeAll(async () => {
   execFileSync("tar", ["-xf", "erp.ova", "erp-disk1.vmdk"], { cwd: share });
   writeRandomDisk(share, "erp-disk2", 2 ** 24);
   writeOva(share, "two-disks", { disks: ["erp-disk1.vmdk", "erp-disk2.vmdk"], macs, cpus: 2, memoryMib: 384 });
-  // The manual names only the package virt-v2v, which does not depend on these programs.
-  on("h1", "rm -f /usr/bin/nbdkit /usr/bin/nbdcopy /usr/bin/nbdinfo");
+  // The manual names no package that has these programs.
+  on("h1", "rm -f /usr/bin/nbdcopy /usr/bin/nbdinfo");
   on("h1", "tar -xf /share/kernel.tar -C / && cp /share/two-disks.ova /root/erp.ova");
   on("h1", "berth pool add main dir:/srv/guests");
 }, 600_000);

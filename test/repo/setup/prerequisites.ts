@@ -214,6 +214,7 @@ const table = {
       fdisk: "/usr/sbin/sfdisk",
       e2fsprogs: "/usr/sbin/mkfs.ext4",
       "virt-v2v": "/usr/bin/virt-v2v",
+      nbdkit: "/usr/bin/nbdkit",
     },
     download: { path: ovaFiles, fetch: buildOva },
   },

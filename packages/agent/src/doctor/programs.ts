@@ -52,6 +52,7 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   guestfish: { programs: "guestfish", relation: "Suggests" },
   kmod: { programs: "modprobe rmmod", relation: "Suggests", neededBy: "/sbin/lvm" },
   lvm2: { programs: "lvchange lvm", relation: "Suggests" },
+  nbdkit: { programs: "nbdkit", relation: "Suggests" },
   openssl: { programs: "openssl", relation: "Suggests" },
   "openssh-client": { programs: "ssh", relation: "Suggests" },
   "sg3-utils": { programs: "sg_persist", relation: "Suggests" },

@@ -49,10 +49,13 @@ exec "qemu-system-$(uname -m)" "$@"
 
 /** @throws AgentError OPERATION_INVALID */
 export async function requireConverter(host: string): Promise<void> {
-  await runTool(["virt-v2v-in-place", "--version"]).catch((error: unknown) => {
-    if (!(error instanceof ToolError && error.exit === "missing")) throw error;
-    throw new AgentError("OPERATION_INVALID", `${host} lacks virt-v2v-in-place; install the package virt-v2v there`);
-  });
+  // Debian's virt-v2v needs nbdkit, but does not depend on it.
+  for (const program of ["virt-v2v-in-place", "nbdkit"])
+    await runTool([program, "--version"]).catch((error: unknown) => {
+      if (!(error instanceof ToolError && error.exit === "missing")) throw error;
+      const remedy = "install the packages virt-v2v and nbdkit there";
+      throw new AgentError("OPERATION_INVALID", `${host} lacks ${program}; ${remedy}`);
+    });
 }
 
 /** Returns the warnings, or `no-boot` if the machine has not started with KVM. @throws AgentError */
