@@ -53,7 +53,7 @@ replayPage("docs/other-tools.md", {
     "the guest has not run, and only h1 takes guests": () => {
       for (const host of ["h1", "h2"]) expect(on(host, "virsh list --name")).not.toContain("erp");
       expect(on("h1", "ls /var/log/libvirt/qemu") + on("h2", "ls /var/log/libvirt/qemu")).not.toContain("erp");
-      on("h1", "USER=root berth cordon h2");
+      on("h1", "USER=root berth cordon h2 --anyway");
     },
     "h2 takes guests again": async () => {
       await soon(() => on("h1", "virsh domstate erp | grep running"));
