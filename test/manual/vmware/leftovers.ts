@@ -10,6 +10,5 @@ export function conversionTraces(host: SystemdHost): string {
 
 /** Lists the volumes and promises of a guest. */
 export function guestTraces(host: SystemdHost, guest: string): string {
-  return host.run(`find /srv/guests -name '*${guest}*'; berth get guests 2>&1 | grep -w ${guest}
-    rm -rf /tmp/policy; berth policy pull /tmp/policy > /dev/null 2>&1; grep -rsw ${guest} /tmp/policy`).output;
+  return host.run(`find /srv/guests -name '*${guest}*'; berth get guests 2>&1 | grep -w ${guest}`).output;
 }

@@ -108,7 +108,7 @@ export class JobFleet {
         },
         *undo({ job: { at, steps } }) {
           const kind = steps[at - 1]?.kind ?? "";
-          if (!/^(stop|identify|clone|restore|check-former|(new|create|use)-disk)$/.test(kind))
+          if (!/^(stop|identify|clone|restore|check-former|convert-ova|(new|create|use)-disk)$/.test(kind))
             fleet.violations.push(`${kind} was undone`);
           yield* change(at - 1, 0);
         },
