@@ -1,5 +1,5 @@
 /** A command that creates or changes a guest ends with that guest's state. */
-import type { GuestCommand } from "@berth/agent/commands/command-table";
+import { type GuestCommand, guestsOf } from "@berth/agent/commands/command-table";
 import type { GuestItem } from "@berth/agent/status/items/status-items";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type AgentOptions, connect } from "../core/agent-session.ts";
@@ -20,6 +20,8 @@ function subjectOf(command: GuestCommand): { readonly guest: string; readonly ma
       return { guest: command.definition.name, mayStart: true };
     case "clone":
       return { guest: command.name, mayStart: command.down !== true };
+    case "import":
+      return { guest: guestsOf(command)[0], mayStart: false };
     case "set":
       return { guest: command.guest, mayStart: command.up === true };
     case "attach":
