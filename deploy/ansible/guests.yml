@@ -44,7 +44,16 @@
 
     - name: Attach further disks
       ansible.builtin.command:
-        argv: [berth, attach, "{{ item.0.name }}", "--disk={{ item.1.size }}", "--target={{ item.1.target }}", --output, json]
+        argv:
+          [
+            berth,
+            attach,
+            "{{ item.0.name }}",
+            "--disk={{ item.1.size }}",
+            "--target={{ item.1.target }}",
+            --output,
+            json,
+          ]
       loop: "{{ berth_guests | subelements('disks', skip_missing=true) }}"
       register: result
       changed_when: result.rc == 0 and (result.stdout | from_json)['items'][0].outcome != 'unchanged'
