@@ -101,6 +101,14 @@ test("a command for several guests reports each, and fails if one has failed", a
   expect((await hosts()).filter((host, index) => host === before[index])).toEqual([]);
 });
 
+test("guests that move together are planned together", async () => {
+  const hostOf = async (guest: string) => (await site.site.locate(guest)).host?.name;
+  if ((await hostOf("app")) === (await hostOf("db"))) await site.berth("move app --yes");
+  await expect.poll(() => site.berth("move app --dry-run"), soon).toMatch(/warning: .*apart/);
+  expect(await site.berth("move app db --dry-run")).not.toMatch(/warning: .*apart/);
+  expect(await site.refusal("move app nobody --dry-run")).toContain("the move has failed for nobody");
+});
+
 test("one disk moves to a pool, and the other stays", async () => {
   expect(await site.refusal("set db --pool vdq=p")).toContain("vda, vdb");
   await site.site.write("db", 1, 2, 1);

@@ -16,10 +16,17 @@ export interface WantedMove {
 /** Limits concurrent planning requests, because each one queries libvirtd on two hosts. */
 const concurrentPlansMax = 4;
 
-/** Asks each guest's owner how the guest would move, without changing anything. */
-export function planMoves(port: MovePort, wanted: readonly WantedMove[]): Promise<MovePlan[]> {
-  const among = wanted.filter(({ to }) => to === undefined).map(({ guest }) => guest);
-  const alongside = wanted.flatMap(({ guest, to }) => (to === undefined ? [] : { guest, to }));
+/**
+ * Asks each guest's owner how the guest would move, without changing anything.
+ * @param all every move of the command, since capacity and placement rules depend on them together
+ */
+export function planMoves(
+  port: MovePort,
+  wanted: readonly WantedMove[],
+  all: readonly Omit<WantedMove, "from">[] = wanted,
+): Promise<MovePlan[]> {
+  const among = all.filter(({ to }) => to === undefined).map(({ guest }) => guest);
+  const alongside = all.flatMap(({ guest, to }) => (to === undefined ? [] : { guest, to }));
   const limiter = new Semaphore(concurrentPlansMax);
   return Promise.all(
     wanted.map(({ guest, from, to }) => limiter.run(() => port.move(from, "plan", { guest, to, among, alongside }))),

@@ -48,24 +48,36 @@ export function define(command: Command, session: Session): void {
       if (options.cancel && options.dryRun) throw new CliError("USAGE", "--cancel cannot be combined with --dry-run");
       const client = await connect(options, session);
       if (isListing) return list(client, options, session);
+      const guests = await selectGuests(texts, options, client);
       const prepareOne = (guest: string) =>
-        (options.cancel ? prepareCancel : prepareMove)(guest, client, options, session);
+        options.cancel
+          ? prepareCancel(guest, client, options, session)
+          : prepareMove({ guest, guests }, client, options, session);
       const batch = {
         what: options.cancel ? "the cancellation" : "the move",
         asks: !options.cancel,
         prepare: prepareOne,
       };
-      await actOnGuests(await selectGuests(texts, options, client), batch, options, session);
+      await actOnGuests(guests, batch, options, session);
     });
 }
 
 /** A move ends before the next one begins, because they would share the network. */
-async function prepareMove(guest: string, client: AgentClient, options: Options, session: Session): Promise<GuestAct> {
+async function prepareMove(
+  { guest, guests }: { readonly guest: string; readonly guests: readonly string[] },
+  client: AgentClient,
+  options: Options,
+  session: Session,
+): Promise<GuestAct> {
   const [tuning, timeoutSeconds] = [tuningOf(options), parsePeriod("--timeout", options.timeout)];
   const { to, operator = requesterName(session), progress, wait = true } = options;
   const { host: from, asSeenBy } = (await prepare(client, { command: { kind: "plan-move", guest, to }, operator }))
     .plan;
-  const plans = await planMoves(client, [{ guest, from, to }]);
+  const plans = await planMoves(
+    client,
+    [{ guest, from, to }],
+    guests.map((each) => ({ guest: each, to })),
+  );
   await showPlans(plans, options, session);
   for (const plan of plans) warnOfBrokenRules(plan, session);
   for (const plan of options.dryRun ? [] : plans) requireAllowed(plan, options);
