@@ -17,6 +17,7 @@ import {
   detachDevice,
   renameGuest,
 } from "./guest-forms.ts";
+import { importGuest } from "./import-form.ts";
 
 const retryMs = 3_000;
 
@@ -26,6 +27,7 @@ const command = (label: string) => (name: string) =>
 /** Each has the name of its guest command. */
 const jobActions: Readonly<Record<string, readonly [kind: string, open: (name: string) => unknown]>> = {
   Create: ["new", createGuest],
+  Import: ["import", importGuest],
   Change: ["set", changeGuest],
   Settings: ["set", changeSettings],
   Attach: ["attach", attachDevice],

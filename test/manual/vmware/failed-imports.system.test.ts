@@ -1,7 +1,8 @@
 /** The disk of these OVAs has no operating system, so virt-v2v starts its machine, but converts nothing. */
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
+import * as page from "../../fleet/cockpit/page.ts";
 import { damageMiddle, writeOva, writeRandomDisk } from "../../support/ova-files.ts";
 import { MachineRoom } from "../../support/transcript/machine-room.ts";
 import { conversionTraces, guestTraces } from "./leftovers.ts";
@@ -38,6 +39,21 @@ it("a dry run shows the hardware and the disks, and changes nothing", () => {
   expect(output).toContain("Interface 1 keeps the MAC address 00:50:56:aa:bb:01 on the bridge br0.");
   expect(output).toContain("Interface 2 gets a new MAC address");
   expect(output).toContain("The disk data.vmdk is converted to /srv/guests/berth-erp-vda-");
+  expect(traces()).toBe("");
+});
+
+it("Cockpit's form suggests the OVAs of a pool, and shows the same dry run", { timeout: 300_000 }, async () => {
+  host().must(`set -e; cp /share/blank.ova /srv/guests; useradd -m -G sudo root1; echo 'root1:${page.password}' | chpasswd
+    echo 'root1 ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/root1; rm -f /run/nologin; systemctl start cockpit.socket`);
+  onTestFinished(() => page.browser?.close());
+  await page.logIn(host(), "root1");
+  await page.gainAdministrativeAccess();
+  await page.fill("Import", { "--ova": "/srv/guests/blank.ova", guest: "erp", link: "--bridge", "--bridge": "br0" });
+  await page.soon(`${page.find(":modal #field---ova-list option")}?.value`).toBe("/srv/guests/blank.ova");
+  await page
+    .textOf(":modal")
+    .toMatch(/keeps the MAC address 00:50:56:aa:bb:01 on the bridge br0.*Nothing has changed/s);
+  host().must("rm /srv/guests/blank.ova");
   expect(traces()).toBe("");
 });
 

@@ -109,7 +109,7 @@ export const areas: Readonly<Record<string, Area>> = {
       "test/fleet/disks/{backup,commands,dissolve,failover,half-copies,interruptions,removed-host,reused-names,volumes}.system.test.ts",
       "test/fleet/disks/{seed-secrets,unrecorded-*}.system.test.ts",
       "test/fleet/disks/failed-flush.system.test.ts",
-      "packages/storage/test/failed-writes.system.test.ts",
+      "packages/storage/test/{failed-writes,ova}.system.test.ts",
       "test/fleet/jobs/{checks,leftovers,new-disks,settings}.system.test.ts",
     ],
   },

@@ -254,7 +254,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   vmware: {
     description: "imports of OVAs through virt-v2v: failed ones, and a Debian guest until it fails over",
     files: ["test/manual/vmware/*.test.ts"],
-    needs: ["libvirt", "systemd-host", "fuse", "ova"],
+    needs: ["libvirt", "systemd-host", "fuse", "ova", "chromium", "life-packages"],
   },
   vsphere: {
     description: "the vSphere driver against VMware's simulator",

@@ -11,6 +11,7 @@ import { CliError } from "../core/cli-error.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
 import type { Session } from "../core/session.ts";
 import { catchUp, findSigner, firstEditNote, type SignOptions, sign } from "../policy/sign.ts";
+import { guestStateText } from "../views/guest-state.ts";
 import { type Progress, waitUntil } from "../waiting/wait.ts";
 import { asOwnError, fleetAccess } from "./fleet-access.ts";
 import { requireHostClass } from "./guest-options.ts";
@@ -92,14 +93,23 @@ export async function pushImport(typed: readonly string[], options: Options, ses
 
 /** A host refuses to work on a running guest until it has claimed it, so the next command of a script would fail. */
 async function awaitClaims(names: readonly string[], client: AgentClient, session: Session): Promise<void> {
+  let copies: readonly GuestItem[] = [];
   const poll = async (): Promise<Progress> => {
     const { items, asSeenBy } = await client.list("guests");
+    copies = items;
     const isClaimed = ({ host, owner, here }: GuestItem) =>
       owner === host && (host !== asSeenBy || here?.phase === "running");
     const done = items.every((copy) => !names.includes(copy.name) || copy.state !== "running" || isClaimed(copy));
     return done ? { done } : { done, left: "the guests are not claimed", note: null };
   };
   await waitUntil({ poll, what: "the import", timeoutSeconds: claimSeconds, periodMs: 250, mayTimeOut: true }, session);
+  for (const name of names)
+    session.note(
+      guestStateText(
+        name,
+        copies.filter((copy) => copy.name === name),
+      ),
+    );
 }
 
 async function unpromisedHere(client: AgentClient): Promise<readonly string[]> {

@@ -34,7 +34,7 @@ ${sprite}<header><div id="top" data-part><h1 class="pf-v6-c-title pf-m-2xl">Flee
 <form role="search"><span class="pf-v6-c-form-control"><input name="search" type="search" value="${query.get("search") ?? ""}" placeholder="Search all tables" aria-label="Search all tables" autocomplete="off" spellcheck="false"></span></form>
 <p id="fresh" class="pf-v6-c-alert pf-m-danger pf-m-inline" role="alert"></p></header>
 <main>${verdict(facts)}${findingList(facts)}
-<div class="columns">${guestPanel(facts)}<div class="stack">${card("guests", "Guests", dataTable(guestTable(facts), query), [periodChoice(facts), actionSlot("guest", ["Create", "Former guests"])])}
+<div class="columns">${guestPanel(facts)}<div class="stack">${card("guests", "Guests", dataTable(guestTable(facts), query), [periodChoice(facts), actionSlot("guest", ["Create", "Import", "Former guests"])])}
 ${section("Hosts", hostTable(facts))}${section("Pools", poolTable(facts))}${section("Jobs and operations", operationTable(facts))}
 ${recentIncidents(facts)}${replication(facts)}${pendingChanges(facts)}${connectivity(facts)}</div></div></main>
 <footer><small>Berth ${release}. <code>berth status</code> on this host shows the same information.</small></footer>
