@@ -38,7 +38,7 @@ beforeAll(async () => {
     mkdir -p /etc/systemd/system/berth-agent.service.d
     echo '${dropIn}' > /etc/systemd/system/berth-agent.service.d/gate.conf
     dpkg -i /share/*.deb
-    mkdir -p /etc/berth/conf.d; printf 'shutdown_timeout: 1\\noperator_group: adm\\n' > /etc/berth/conf.d/site.yaml
+    mkdir -p /etc/berth/conf.d; printf 'shutdown_timeout: 1\\n' > /etc/berth/conf.d/site.yaml
     useradd -m -G adm support; echo 'support:${password}' | chpasswd
     berth import --all --host any > /root/site.cf
     berth fleet init --profile standard
@@ -177,7 +177,9 @@ it("restores a deleted guest from its backup", async () => {
 
 it("offers the help desk exactly its tasks, which it can also do in a terminal", async () => {
   const asSupport = (line: string) => machines.host("h1").run(`su support -c 'berth ${line}'`);
-  expect(asSupport("start web1")).toMatchObject({ status: 0 });
+  expect(asSupport("start web1")).not.toMatchObject({ status: 0 });
+  run("berth config set --fleet operator_group adm");
+  await succeeds("su support -c 'berth start web1'");
   await logIn(machines.host("h1"), "support");
   await click("#guests tbody a", "web1");
   const offered = `[...${find("#guest")}?.querySelectorAll("[data-actions] button") ?? []].map(({ name }) => name)`;
@@ -188,4 +190,6 @@ it("offers the help desk exactly its tasks, which it can also do in a terminal",
   for (const line of ["reboot web1", "stop --label public"]) expect(asSupport(line)).toMatchObject({ status: 0 });
   for (const line of ["snapshot create web1 one", "drain", "move web1", "backup verify", "fleet shutdown --dry-run"])
     expect(asSupport(line), line).toMatchObject({ status: 5 });
+  run("berth config unset --fleet operator_group");
+  await succeeds("! su support -c 'berth get guests'");
 });

@@ -89,7 +89,7 @@ test("a protected guest refuses what would discard its state, but not a copy", a
 
 test("a command for several guests reports each, and fails if one has failed", async () => {
   expect(await site.refusal("stop --label finanze")).toContain("The labels are finance");
-  expect(targetsOf(await site.berth("stop --label finance -o name"))).toEqual(["app", "db"]);
+  expect(await site.berth("stop db --label finance")).toMatch(/app is off.*db is stopped by.*db is off/s);
   expect([await stateOf("app"), await stateOf("db"), await stateOf("twin")]).toEqual(["shutoff", "shutoff", "running"]);
   const said = await site.refusal("start app nobody db -o name");
   expect(said).toMatch(/warning: nobody: .*app is running on.*db is running on.*the start has failed for nobody/s);
@@ -107,6 +107,26 @@ test("guests that move together are planned together", async () => {
   await expect.poll(() => site.berth("move app --dry-run"), soon).toMatch(/warning: .*apart/);
   expect(await site.berth("move app db --dry-run")).not.toMatch(/warning: .*apart/);
   expect(await site.refusal("move app nobody --dry-run")).toContain("the move has failed for nobody");
+});
+
+test("a guest that is off does not count a detached disk or interface as present", async () => {
+  const path = await site.onHostOf("app", "virsh domblklist app | awk '$1 == \"vdc\" { print $2 }'");
+  const nic = "--bridge br0 --mac 52:54:00:0f:00:32";
+  for (const line of ["stop app", "detach app --disk vdc", "detach app --mac 52:54:00:0f:00:32"])
+    await site.berth(line);
+  expect(await site.refusal("attach app --disk 2M --target vdc")).toContain("has not released its disk vdc");
+  for (const line of [`attach app --disk ${path} --target vdc`, `attach app ${nic}`]) {
+    expect(await site.berth(line)).not.toContain("already has");
+    expect(await site.berth(line)).toContain("already has");
+  }
+  await site.berth("start app");
+  expect(await site.onHostOf("app", "virsh domblklist app; virsh domiflist app")).toMatch(
+    new RegExp(`vdc +${path}.*0f:00:32`, "s"),
+  );
+});
+
+test("a deletion names the guests that start after the deleted one", async () => {
+  expect(await site.berth("delete db --dry-run")).toContain("The start order of app names db");
 });
 
 test("one disk moves to a pool, and the other stays", async () => {

@@ -153,3 +153,10 @@ export function send(response: ServerResponse, status: number, text: string, typ
   });
   response.end(text);
 }
+
+export function closeServer(server: Server): Promise<void> {
+  return new Promise((resolve) => {
+    server.close(() => resolve());
+    server.closeAllConnections();
+  });
+}

@@ -21,7 +21,7 @@ export function startupFaults({
     () => peersOf([], peerAddresses),
     () => httpListen === "" || parseHttpAddress(httpListen),
     // The paths of the two further sockets have the same length.
-    () => checkSocketPath(observerGroup === "" && operatorGroup === "" ? socketPath : observerSocket(socketPath)),
+    () => checkSocketPath(observerGroup === "" && !operatorGroup ? socketPath : observerSocket(socketPath)),
     () => networkKeyFile === "" || loadNetworkKey(networkKeyFile),
   ];
   return checks.flatMap((check) => {

@@ -48,7 +48,11 @@ export class SettingsService implements Service {
     const changing = (name: keyof AgentConfig) => ({ enumerable: true, get: () => this.#current[name] });
     this.agent = Object.defineProperties(
       { ...dependencies.agent },
-      { notify: changing("notify"), guestDefaults: changing("guestDefaults") },
+      {
+        notify: changing("notify"),
+        guestDefaults: changing("guestDefaults"),
+        operatorGroup: changing("operatorGroup"),
+      },
     );
     this.config = Object.defineProperty({ ...dependencies.config }, "shutdownTimeoutMs", {
       enumerable: true,

@@ -116,3 +116,12 @@ test.each<[string, ...Change[]]>([
   ["does not state an interface", ["web-1", { links: [{ up: true }] }]],
   ["does not state the interface 52:54:00:00:00:99", ["db", { links: [{ mac: "52:54:00:00:00:99", up: true }] }]],
 ])("an edit is refused with: %s", (message, ...edits) => expect(after(...edits)).rejects.toThrow(message));
+
+test("a guest's new groups do not end the rule of another guest that names it", async () => {
+  const rules: Change[] = [
+    ["app", { apart: ["db"] }],
+    ["db", { apart: ["web-1"] }],
+  ];
+  expect((await after(...rules)).db?.meta.toSorted()).toEqual(["apart=db", "apart=web-1"]);
+  expect((await after(...rules, ["db", { apart: [] }])).db?.meta).toEqual([]);
+});

@@ -70,9 +70,19 @@ export async function runPowerCommand<Options extends PowerOptions>(
   const batch = {
     what: `the ${command}`,
     asks: command !== "start",
+    steps: command === "stop" && guests.length > 1 ? await stopSteps(guests, client) : undefined,
     prepare: (guest: string) => prepare(guest, context),
   };
   await actOnGuests(guests, batch, options, session);
+}
+
+/** A guest stops before those for which its start waits, as in a shutdown of its host. */
+async function stopSteps(guests: readonly string[], client: AgentClient): Promise<readonly string[][]> {
+  const { stopOrder } = await import("@berth/claims");
+  const { items } = await client.list("guests");
+  const { levels } = stopOrder(items.map(({ name, starts_after }) => ({ guest: name, after: starts_after })));
+  const steps = [...Map.groupBy(guests, (guest) => levels.get(guest) ?? 1)];
+  return steps.sort(([a], [b]) => a - b).map(([, step]) => step);
 }
 
 export async function copiesOf(guest: string, client: AgentClient): Promise<readonly GuestItem[]> {

@@ -90,13 +90,15 @@ interface Batch {
   /** As in "has failed for web1". */
   readonly what: string;
   readonly asks: boolean;
+  /** The guests of a step begin once those of the step before have finished. By default, all are in one step. */
+  readonly steps?: readonly (readonly string[])[] | undefined;
   prepare(guest: string): Promise<GuestAct>;
 }
 
-/** Checks all guests, has them confirmed together, begins with all, and then waits for each. */
+/** Checks all guests, and has them confirmed together. It then begins with all of a step, and waits for each. */
 export async function actOnGuests(
   guests: readonly string[],
-  { what, asks, prepare }: Batch,
+  { what, asks, prepare, steps = [guests] }: Batch,
   options: ConfirmOptions & OutcomeOptions & LabelOptions & { readonly dryRun?: boolean },
   session: Session,
 ): Promise<void> {
@@ -108,8 +110,15 @@ export async function actOnGuests(
   if (options.dryRun) for (const sentence of sentences) session.note(sentence);
   else if (acts.size > 0) {
     if (asks) await confirmAction(sentences, options, session);
-    const outcomes = await results.map(await results.map(acts, ({ begin }) => begin()), (finish) => finish());
-    await printOutcomes([...outcomes.values()], options, session, [...acts.values()][0]?.asSeenBy);
+    const outcomes: CommandOutcome[] = [];
+    for (const step of steps) {
+      const begun = await results.map(
+        [...acts].filter(([guest]) => step.includes(guest)),
+        ({ begin }) => begin(),
+      );
+      outcomes.push(...(await results.map(begun, (finish) => finish())).values());
+    }
+    await printOutcomes(outcomes, options, session, [...acts.values()][0]?.asSeenBy);
   }
   if (results.failed) throw new AgentError("OPERATION_FAILED", `${what} has failed for ${results.failed}`);
 }

@@ -9,11 +9,15 @@ import { diskFenceNeeds, diskFencePattern } from "./disk-fence.ts";
 const statedDefaults = new WeakMap<GuestRule, Partial<GuestRule>>();
 
 /** A host's own settings override those of the fleet, key by key. */
-export function withFleetLayer(local: AgentConfig, { notify, guestDefaults }: PartialAgentConfig): AgentConfig {
+export function withFleetLayer(
+  local: AgentConfig,
+  { notify, guestDefaults, operatorGroup }: PartialAgentConfig,
+): AgentConfig {
   // The fleet's format describes the fleet's webhook.
   const format = local.notify?.webhook !== undefined && { webhook_format: undefined };
   return {
     ...local,
+    operatorGroup: local.operatorGroup ?? operatorGroup ?? null,
     ...(notify && { notify: { ...notify, ...format, ...local.notify } }),
     guestDefaults: { ...local.guestDefaults, ...guestDefaults, ...statedDefaults.get(local.guestDefaults) },
   };

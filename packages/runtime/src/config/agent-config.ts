@@ -14,7 +14,7 @@ export interface AgentConfig {
   /** Group with read-only access, through a second socket. @default "": no such socket */
   readonly observerGroup: string;
   /** Group that may also start, stop, reboot and back up guests, and open their consoles. @default "": no such socket */
-  readonly operatorGroup: string;
+  readonly operatorGroup: string | null;
   /** Multiaddrs to listen on for peers, overriding those in the fleet's files. @default none */
   readonly listen: readonly string[];
   /** Addresses to dial instead of those in the signed member list, such as for NAT or a second network. */
@@ -110,7 +110,7 @@ export function defaultAgentConfig(runDir = "/run/berth"): AgentConfig {
     socketPath: `${runDir}/agent.sock`,
     socketGroup: "",
     observerGroup: "",
-    operatorGroup: "",
+    operatorGroup: null,
     listen: [],
     peerAddresses: {},
     mdns: "missing",

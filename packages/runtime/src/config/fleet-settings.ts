@@ -27,6 +27,7 @@ const secretKeys: readonly string[] = ["notify.webhook", "notify.heartbeat"];
 export const shutdownTimeoutKey = "shutdown_timeout";
 export const fleetKeys: readonly string[] = [
   shutdownTimeoutKey,
+  "operator_group",
   ...["notify.mail", "notify.mail_from", "notify.webhook_format", ...secretKeys],
   ...["mode", "on_isolated", "keep", "data", "agent_timeout"].map((name) => `guest_defaults.${name}`),
 ];
@@ -57,11 +58,15 @@ export function readFleetSettings(stateDir: string): readonly FleetSetting[] {
 }
 
 const shutdownSeconds = z.int("whole seconds from 0 to 86400 are needed").min(0).max(86_400);
-const sections = z.object({ notify: agentFileShape.notify, guest_defaults: agentFileShape.guest_defaults });
+const sections = z.object({
+  notify: agentFileShape.notify,
+  guest_defaults: agentFileShape.guest_defaults,
+  operator_group: agentFileShape.operator_group,
+});
 
 export function fleetValues(settings: readonly Pick<FleetSetting, "key" | "value" | "secret">[]): FleetValues {
   const [pools, problems] = [new Map<string, DeclaredPool>(), [] as string[]];
-  const content: Record<string, object> = {};
+  const content: Record<string, unknown> = {};
   let config: FleetValues["config"] = {};
   let backups: BackupPlan | undefined;
   for (const { key, value, secret } of settings.filter((each) => each.value !== "null")) {
@@ -81,9 +86,11 @@ export function fleetValues(settings: readonly Pick<FleetSetting, "key" | "value
       else report(parse.error);
     } else if (fleetKeys.includes(key)) {
       const given = secretKeys.includes(key) ? secret?.text : parsedJson(value);
-      const entry = { [name]: key === "notify.webhook" ? splitWebhooks(String(given)) : (given ?? null) };
-      const { error } = sections.safeParse({ [section]: entry });
-      if (error === undefined) content[section] = { ...content[section], ...entry };
+      const entry = key === "notify.webhook" ? splitWebhooks(String(given)) : (given ?? null);
+      const part =
+        section === "" ? { [key]: entry } : { [section]: { ...(content[section] as object), [name]: entry } };
+      const { error } = sections.safeParse(part);
+      if (error === undefined) Object.assign(content, part);
       else if (secretKeys.includes(key)) problems.push(`${key}: ${urlProblem(key)}`);
       else report(error);
     } else problems.push(`${key}: this release has no such fleet setting`);

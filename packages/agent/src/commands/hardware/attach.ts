@@ -110,7 +110,7 @@ async function plan({ guest: name, device }: Command, { fleet, id }: PlanContext
 function presentDevice(guest: string, known: KnownDevices, device: Device): string | undefined {
   if (device.kind === "cdrom") return undefined;
   const key = "name" in device ? device.mac : device.target;
-  if (key === undefined || known.unreleased.has(key)) return undefined;
+  if (key === undefined || known.unreleased.has(key) || known.dropped.has(key)) return undefined;
   if ("name" in device) {
     const nic = known.nics.find(({ mac }) => mac === key);
     if (nic === undefined) return undefined;
@@ -168,13 +168,19 @@ async function disk(
   id: string,
   avoided: readonly string[] = [],
 ): Promise<Attachment> {
-  // A disk that the guest has ignored to release gets its promise back.
-  const kept = known.running?.disks.find(
-    ({ target, source }) => device.kind === "image" && source === device.path && known.unreleased.has(target),
+  // A detached disk that the guest still has gets its promise back.
+  const isDetached = (target: string) => known.unreleased.has(target) || known.dropped.has(target);
+  const kept = (known.running ?? known).disks.find(
+    ({ target, source }) => device.kind === "image" && source === device.path && isDetached(target),
   );
   const key = device.target ?? kept?.target ?? freeTarget("vd", known, avoided);
-  if (kept !== undefined ? kept.target !== key : known.unreleased.has(key))
-    throw refusal(`${guest.name} has not released its disk ${kept?.target ?? key} yet`, "Repeat `berth detach` first.");
+  if (kept !== undefined ? kept.target !== key : isDetached(key))
+    throw refusal(
+      `${guest.name} has not released its disk ${kept?.target ?? key} yet`,
+      known.running
+        ? "Repeat `berth detach` first."
+        : "Its next start does that. Until then, give another target or none.",
+    );
   if (avoided.includes(key))
     throw refusal(
       `that image was the disk ${key} of ${guest.name} before a restore or a move`,

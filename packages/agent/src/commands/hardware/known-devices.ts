@@ -8,6 +8,8 @@ export interface KnownDevices extends Pick<Hardware, "disks" | "nics"> {
   readonly running: Hardware | undefined;
   /** The disks, media and interfaces that policy has taken away, but that the running guest has not released. */
   readonly unreleased: ReadonlySet<string>;
+  /** The disks and interfaces that a guest which is off still has, although its promise no longer states them. */
+  readonly dropped: ReadonlySet<string>;
   /** By target, as far as the guest's host knows them. */
   readonly sizes: ReadonlyMap<string, number | undefined>;
   /** By MAC address, as policy states them. */
@@ -27,7 +29,13 @@ export async function knownDevices(guest: RemoteGuest): Promise<KnownDevices> {
   // The first version decides the order, and the last one the values.
   const versions = [now, stated, ...(now.active ? [now.next_start ?? now] : [])];
   const wanted = [stated, now.next_start ?? now].flatMap(keysInUse);
+  const isBuilt = promise?.resources.spec === undefined;
+  const implied = isBuilt
+    ? [now.disks.find(({ writable }) => writable)?.target, promise?.interface && now.nics[0]?.mac]
+    : [];
+  const staying = [...keysInUse(stated), ...implied];
   return {
+    dropped: new Set(now.active ? [] : keysInUse(now).filter((key) => !staying.includes(key))),
     sizes: new Map(now.disks.map(({ target, size_bytes: bytes }) => [target, bytes])),
     vlans: new Map(vlans),
     running: now.active ? now : undefined,

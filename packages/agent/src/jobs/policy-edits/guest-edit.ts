@@ -143,7 +143,15 @@ export async function applyEdit(
       ? (statedDiskMib(edit, draft.promiseOf(guest)) ?? edit.cpus ?? edit.memoryKib) === undefined
       : "mayBeUnpromised" in edit && edit.mayBeUnpromised && !draft.guests.some(({ name }) => name === guest);
   if (isVoid) return { content: draft.content, names: [] };
-  return draft.edit(guest, (editor, promise) => editPromise(edit, editor, promise));
+  const edited = await draft.edit(guest, (editor, promise) => editPromise(edit, editor, promise));
+  return edit.kind === "retire" ? { ...edited, ...dependentsWarning(draft.promiseOf(guest), draft) } : edited;
+}
+
+/** Their promises keep the dependency, so that it applies again after a restore of the guest. */
+function dependentsWarning({ name, handle }: GuestPromise, { guests }: PolicyDraft) {
+  const names = guests.flatMap((each) => (handle !== undefined && each.dependsOn.includes(handle) ? each.name : []));
+  const warning = `The start order of ${names.join(", ")} names ${name}, which status reports until \`berth set GUEST --after\` or \`--no-after\` changes it.`;
+  return names.length > 0 && { warning };
 }
 
 /** These tags speak of one particular guest. */

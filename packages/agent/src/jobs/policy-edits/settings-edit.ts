@@ -78,7 +78,12 @@ export async function editSettings(guest: string, settings: Settings, draft: Pol
         ? `${deviceTag}=${writeInline(link(parsed(xml, promise)))}`
         : tag;
     };
-    setList(editor, "meta", promise.meta, metaWith(promise.meta, settings).map(linked));
+    setList(
+      editor,
+      "meta",
+      promise.meta,
+      [...metaWith(promise.meta, settings), ...joined(promise, settings, draft)].map(linked),
+    );
     if (settings.after) setList(editor, "depends_on", promise.dependsOn, [...handles.values()]);
     for (const other of others) {
       const [beside, handle] = [() => editor.beside(other), handles.get(other)];
@@ -89,6 +94,13 @@ export async function editSettings(guest: string, settings: Settings, draft: Pol
     }
   });
   return { ...edited, names: [guest, ...others.map(({ name }) => name)] };
+}
+
+/** A guest is in the group of its own name because the rule of another guest names it, so a new list keeps that. */
+function joined({ name, meta }: GuestPromise, settings: Settings, { guests }: PolicyDraft): readonly string[] {
+  return groupTags
+    .flatMap((tag) => (settings[tag]?.length ? `${tag}=${name}` : []))
+    .filter((tag) => meta.includes(tag) && guests.some((other) => other.name !== name && other.meta.includes(tag)));
 }
 
 function setList(editor: PromiseEditor, attribute: string, before: readonly string[], wanted: readonly string[]): void {

@@ -29,6 +29,8 @@ export interface GuestItem {
   readonly labels?: readonly string[];
   readonly note?: string;
   readonly deletion_protection?: true;
+  /** The guests for which its start waits. Absent if there are none. */
+  readonly starts_after?: readonly string[];
   /** When the guest's own hold ends. */
   readonly held_until?: string;
   /** Set while `berth stop` keeps the guest off. */

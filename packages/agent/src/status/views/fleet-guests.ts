@@ -345,6 +345,7 @@ function item(known: KnownGuest, copy: Copy, snapshot: AgentSnapshot, duplicate:
   if (labels.length > 0) result.labels = labels;
   if (note !== undefined) result.note = note;
   if (isProtected) result.deletion_protection = true;
+  if (view?.after !== undefined) result.starts_after = view.after;
   if (copy.reason !== undefined) result.state_reason = copy.reason;
   if (copy.state === "unknown" && view?.mayRunOn !== undefined) result.may_run_on = view.mayRunOn;
   if (isManaged) result.place = places?.get(promise.type) ?? promise.type;
