@@ -58,6 +58,11 @@ export function staticAddressesElement({ ip }: Pick<CloudLogin, "ip">): XmlEleme
   ]);
 }
 
+export function staticAddressesOf(domain: XmlElement): readonly string[] {
+  const stated = descend(domain, "metadata", staticAddressesName);
+  return stated === undefined ? [] : childrenNamed(stated, "ip:address").map(textOf);
+}
+
 /** The MAC address of the interface that cloud-init configures, if the guest has a seed. */
 export function seededMac(domain: XmlElement): string | undefined {
   const mac = descend(domain, "devices", "interface", "mac")?.attributes.get("address")?.toLowerCase();

@@ -1,6 +1,15 @@
 /** Parses, validates, merges and builds libvirt XML. This package has no side effects. */
 
-export { cloudSeedOf, isSeedPath, keptSeedDirectory, seedDirectory, seedDisk, seededMac } from "./cloud-seed.ts";
+export {
+  cloudSeedOf,
+  isSeedPath,
+  keptSeedDirectory,
+  seedDirectory,
+  seedDisk,
+  seededMac,
+  staticAddressesName,
+  staticAddressesOf,
+} from "./cloud-seed.ts";
 export * from "./comparison-cache.ts";
 export * from "./definition-edit.ts";
 export * from "./definition-facts.ts";

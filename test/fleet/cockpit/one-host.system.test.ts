@@ -187,8 +187,16 @@ it("offers the help desk exactly its tasks, which it can also do in a terminal",
   await click('#guest [name="Back up"]');
   await proceed(/web1 is backed up/);
   expect(asSupport("backup list web1").output).toContain(" full ");
-  for (const line of ["reboot web1", "stop --label public"]) expect(asSupport(line)).toMatchObject({ status: 0 });
-  for (const line of ["snapshot create web1 one", "drain", "move web1", "backup verify", "fleet shutdown --dry-run"])
+  expect(asSupport("reboot web1")).toMatchObject({ status: 0 });
+  expect(asSupport("stop --label public")).toMatchObject({ status: 0, output: expect.not.stringContaining("unknown") });
+  for (const line of [
+    "set web1 --note mine",
+    "snapshot create web1 one",
+    "drain",
+    "move web1",
+    "backup verify",
+    "fleet shutdown --dry-run",
+  ])
     expect(asSupport(line), line).toMatchObject({ status: 5 });
   run("berth config unset --fleet operator_group");
   await succeeds("! su support -c 'berth get guests'");

@@ -66,11 +66,14 @@ test("a clone gets its own MAC address, and an address in its seed", async () =>
   await site.runs("twin");
   const seed = await site.onHostOf("twin", "grep -a mac_address /run/libvirt/berth/seeds/twin.iso | tr -d '\\0'");
   expect(seed).toMatch(/52:54:00:0f:00:41.*192\.0\.2\.14\/24/);
+  expect(await site.berth("clone app third --address 192.0.2.14/24 --dry-run")).toMatch(/warning: .*192.0.2.14.* twin/);
   expect(await site.refusal("clone db other --address 192.0.2.15/24")).toMatch(/no interface|cloud-init/);
 });
 
 test("a protected guest refuses what would discard its state, but not a copy", async () => {
   await site.berth("set db --protect --note Payroll:$(x)%24<b> --label finance --priority 80");
+  for (const options of ["--label a --remove-label a", "--apart a --with a"])
+    expect(await site.refusal(`set app ${options}`)).toContain("a cannot be both");
   await site.berth("set app --label finance --after db --apart db");
   expect(await site.berth("get guests --label finance")).toMatch(
     /^app .* finance +-\ndb .* finance +\(protected\) Payroll:\$\(x\)%24<b>\n$/m,
@@ -131,6 +134,8 @@ test("a deletion names the guests that start after the deleted one", async () =>
 
 test("one disk moves to a pool, and the other stays", async () => {
   expect(await site.refusal("set db --pool vdq=p")).toContain("vda, vdb");
+  expect(await site.refusal("set db --pool vda=p,vdb=q")).toContain("names several pools");
+  expect(await site.berth("set db --pool vda=p,vdb=p --dry-run")).toMatch(/vda.*vdb/s);
   await site.site.write("db", 1, 2, 1);
   await site.berth("set db --pool vdb=p");
   expect(await site.images("db")).toEqual([`${nasPath}/db-0.qcow2`, expect.stringContaining(`${nasPath}/pool/`)]);

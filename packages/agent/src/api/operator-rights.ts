@@ -16,6 +16,8 @@ export function operatorRefusal(): RefusedRequest {
 }
 
 /** @throws RefusedRequest */
-export function requireAllowed({ granted }: RouteContext, { kind }: Command | GuestCommand): void {
-  if (granted !== "admin" && !allowed.includes(kind)) throw operatorRefusal();
+export function requireAllowed({ granted }: RouteContext, command: Command | GuestCommand): void {
+  // A backup that counts as scheduled lets retention thin the others of its day.
+  const isAllowed = allowed.includes(command.kind) && !(command.kind === "back-up" && command.scheduled);
+  if (granted !== "admin" && !isAllowed) throw operatorRefusal();
 }

@@ -36,13 +36,11 @@ export async function prepareRestart(services: Services): Promise<void> {
   await delay(0);
 }
 
-function graceMs({ agent, config, ownership, policy }: Services, powersOff: boolean): number {
+function graceMs({ agent, config, policy }: Services, powersOff: boolean): number {
   if (powersOff) {
-    // The lease delays the failover of this host's guests, so another host's slow guest does not count.
-    const ownMs = [...policy.guests].flatMap(([guest, { shutdownMs }]) =>
-      ownership.owns(guest) ? (shutdownMs ?? []) : [],
-    );
-    const longestMs = Math.max(config.shutdownTimeoutMs ?? usualShutdownMs, ...ownMs);
+    // This grace is for the guests of the hosts that stay up.
+    const statedMs = [...policy.guests.values()].flatMap(({ shutdownMs }) => shutdownMs ?? []);
+    const longestMs = Math.max(config.shutdownTimeoutMs ?? usualShutdownMs, ...statedMs);
     return agent.shutdownGraceSeconds && agent.shutdownGraceSeconds * 1_000 + longestMs;
   }
   return existsSync(finalStopPath(agent.runDir)) ? 0 : agent.restartGraceSeconds * 1_000;

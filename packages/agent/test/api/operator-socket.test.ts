@@ -38,6 +38,8 @@ it("of all commands, it may start, stop, reboot and back up", () => {
   const kinds = [...Object.keys(commandTable), ...guestCommands.keys()];
   expect(kinds.filter(isAllowed("operator"))).toEqual(["reboot", "start", "stop", "back-up"]);
   expect(kinds.filter(isAllowed("admin"))).toEqual(kinds);
+  const scheduled = { kind: "back-up", guest: "web1", scheduled: true } as const;
+  expect(() => requireAllowed({ granted: "operator" } as never, scheduled)).toThrow("may only view");
 });
 
 it("each route that takes commands applies that list, also to a dry run", async () => {

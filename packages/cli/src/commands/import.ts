@@ -4,6 +4,7 @@ import type { Existing } from "@berth/agent/converge/imported-policy";
 import { isActive, isCloudType, type ObservedDomain } from "@berth/model";
 import { type Command, Option } from "commander";
 import { unreachableText } from "../converge/pass-notes.ts";
+import { addSocketOption } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { readHostConfig } from "../core/host-config.ts";
 import { addHostOptions, addOutputOptions, type HostOptions, outputChoice } from "../core/options.ts";
@@ -52,7 +53,7 @@ export function define(command: Command, session: Session): void {
     .option("--pool <name>", "with --ova: the pool of its disks")
     .option("--network <name>", "with --ova: the virtual network of its interfaces (default: default)")
     .addOption(new Option("--bridge <name>", "with --ova: a bridge of the hosts instead").conflicts("network"));
-  addPlanOption(command)
+  addSocketOption(addPlanOption(command))
     .option("-n, --dry-run", "with --push or --ova: only say what would happen")
     .option("-y, --yes", "with --push or --ova: do not ask for confirmation")
     .option("--timeout <period>", "with --push or --ova: how long to wait for the hosts", "5m")

@@ -65,17 +65,26 @@ async function set(guest: string, options: Options, session: Session): Promise<v
   };
   const memory_mib = options.memory === undefined ? undefined : await parseMemoryMib(options.memory, memoryMib);
   const disks = options.disk && (await Promise.all(options.disk.flatMap(entriesOf).map(readDisk)));
-  const [, target, pool] = options.pool?.match(/^(?:(\w+)=)?(.*)$/s) ?? [];
   const changes = {
     cpus,
     memory_mib,
     disks,
-    pool,
-    targets: target ? [target] : undefined,
+    ...(options.pool !== undefined && readPool([entriesOf(options.pool)].flat())),
     up: options.up,
     ...settings,
   };
   if (Object.values(changes).every((value) => value === undefined))
     throw new CliError("USAGE", "give --memory, --cpus, --disk, --pool or another change; see `berth set --help`");
   await runJob({ kind: "set", guest, ...changes }, options, session);
+}
+
+function readPool(entries: readonly string[]) {
+  const moves = entries.map((text) => /^(?:(?<target>\w+)=)?(?<pool>.*)$/s.exec(text)?.groups ?? {});
+  const [[pool, another], targets] = [
+    new Set(moves.map((move) => move.pool)),
+    moves.flatMap(({ target }) => target ?? []),
+  ];
+  if (another !== undefined)
+    throw new CliError("USAGE", "--pool names several pools", { remedy: "Run the command once for each." });
+  return { pool, targets: targets.length === moves.length ? targets : undefined };
 }

@@ -110,9 +110,11 @@ async function planAndFollow(
 async function policyToken(command: GuestCommand, options: SignOptions, session: Session): Promise<string | undefined> {
   const { right } = rowOf(command);
   if (right === "socket") return undefined;
-  if (right === "policy") {
+  const token = readOrUndefined(policyTokenPath(await stateDirOf(options, session)));
+  // A user who may not read the token cannot read the keys either, and gets the agent's refusal.
+  if (right === "policy" && token !== undefined) {
     await findSigner(options, session);
     await catchUp(options, session);
   }
-  return readOrUndefined(policyTokenPath(await stateDirOf(options, session)));
+  return token;
 }

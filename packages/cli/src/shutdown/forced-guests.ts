@@ -31,10 +31,8 @@ async function forcedGuests(
   if (guests.length === 0) return [];
   const [forced, open] = [new Set<string>(), new Set(guests)];
   const poll = async (): Promise<Progress> => {
-    const { items: own } = await client.events({ since: new Date(sinceMs).toISOString() });
-    const { journals } = await client.snapshot();
-    const ofPeers = [...(journals?.values() ?? [])].flat().filter(({ atMs }) => atMs >= sinceMs);
-    for (const { code, guest = "" } of [...own, ...ofPeers]) {
+    const events = await eventsOf(guests, sinceMs, client);
+    for (const { code, guest = "" } of events) {
       if (code === "GUEST_DESTROYED") forced.add(guest);
       if (code === "GUEST_DESTROYED" || code === "GUEST_STOPPED") open.delete(guest);
     }
@@ -42,4 +40,13 @@ async function forcedGuests(
   };
   await waitUntil({ ...peerEvents, poll, mayTimeOut: true, signal: uninterrupted }, session);
   return guests.filter((guest) => forced.has(guest));
+}
+
+/** The API lists the peers' events for one guest only. The snapshot has all, but the help desk may not read it. */
+async function eventsOf([guest, another]: readonly string[], sinceMs: number, client: AgentClient) {
+  const since = new Date(sinceMs).toISOString();
+  if (guest !== undefined && another === undefined) return (await client.events({ since, guest })).items;
+  const { items: own } = await client.events({ since });
+  const { journals } = await client.snapshot();
+  return [...own, ...[...(journals?.values() ?? [])].flat().filter(({ atMs }) => atMs >= sinceMs)];
 }

@@ -1,6 +1,7 @@
 /** The part of `berth set` that changes only a promise, and so needs no host of the guest. */
 import { type GuestPromise, guestWord } from "@berth/model";
 import { tagValues } from "@berth/policy";
+import { AgentError } from "@berth/runtime/agent-error";
 import type { Settings } from "../../jobs/policy-edits/settings-edit.ts";
 import { requireLevel } from "../../operations/member-checks.ts";
 import type { FleetAccess } from "../fleet-access.ts";
@@ -9,6 +10,8 @@ import type { PlannedCommand } from "../guest-command.ts";
 export async function planSettings(guest: string, settings: Settings, fleet: FleetAccess): Promise<PlannedCommand> {
   // @until 0.7.0: release 0.5.0 does not know this edit, and would delete a protected guest.
   requireLevel(6, "these settings", await fleet.rollout());
+  refuseBoth("added and removed as a label", settings.labels, settings.remove_labels);
+  refuseBoth("a group of the rules apart and with", settings.apart, settings.with);
   const { promises, guarded } = (await fleet.snapshot()).policy;
   const others = [...promises, ...guarded].flatMap((each) =>
     each.kind === "guest" && each.name !== guest ? each : [],
@@ -17,6 +20,11 @@ export async function planSettings(guest: string, settings: Settings, fleet: Fle
     sentences: describe(guest, settings, others),
     steps: [{ kind: "policy", edit: { kind: "settings", settings } }],
   };
+}
+
+function refuseBoth(roles: string, one: readonly string[] = [], other: readonly string[] = []): void {
+  const both = one.find((name) => other.includes(name));
+  if (both !== undefined) throw new AgentError("USAGE", `${both} cannot be both ${roles}`, { remedy: "Choose one." });
 }
 
 function describe(guest: string, settings: Settings, others: readonly GuestPromise[]): readonly string[] {

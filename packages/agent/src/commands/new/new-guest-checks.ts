@@ -1,6 +1,16 @@
 /** The checks of a new guest's devices and addresses. They read device XML, so they cover every way of stating a device. */
 
-import { attributeOf, childNamed, deviceKey, imageFormat, parseXml, type XmlElement } from "@berth/domain-xml";
+import {
+  attributeOf,
+  childNamed,
+  deviceKey,
+  devicesIn,
+  imageFormat,
+  parseXml,
+  staticAddressesName,
+  staticAddressesOf,
+  type XmlElement,
+} from "@berth/domain-xml";
 import { firstLink, type GuestLink, linksOf } from "@berth/host-policy/guest-links";
 import { isSharedPath } from "@berth/host-policy/shared-path";
 import type { GuestPromise } from "@berth/model";
@@ -9,6 +19,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import type { ImageRequest } from "@berth/storage";
 import type { NewGuest } from "../../converge/new-guest-schema.ts";
+import { statedDevices } from "../../jobs/policy-edits/hardware-edits.ts";
 import type { FleetAccess } from "../fleet-access.ts";
 import { checkImage } from "../shared/image-checks.ts";
 import { askHosts, hostsLacking, requireOnHosts } from "../shared/remote-guest.ts";
@@ -108,9 +119,16 @@ export function addressHolders(
   observed: readonly { readonly name: string; readonly addresses?: readonly string[] }[] = [],
 ): readonly AddressHolder[] {
   const stated = promises.flatMap((promise) => {
-    const addresses = [...(promise.login?.ip?.addresses ?? []), ...(promise.interface?.addresses ?? [])];
+    // A clone has its addresses in its definition, which is parsed only then.
+    const definition = promise.resources.spec?.xml.includes(staticAddressesName) ? statedDevices(promise) : undefined;
+    const addresses = [
+      promise.login?.ip?.addresses,
+      promise.interface?.addresses,
+      definition && staticAddressesOf(definition),
+    ].flatMap((each) => each ?? []);
     if (addresses.length === 0 || promise.state === "delete") return [];
-    return [{ name: promise.name, addresses, link: firstLink(promise) }];
+    const link = definition ? linksOf(undefined, devicesIn(definition))[0] : firstLink(promise);
+    return [{ name: promise.name, addresses, link }];
   });
   const links = new Map(stated.map(({ name, link }) => [name, link]));
   return [...stated, ...observed.map(({ name, addresses = [] }) => ({ name, addresses, link: links.get(name) }))];
