@@ -1,11 +1,13 @@
 /** Keeps a guest off during a revert. The job uses an ordinary stop order. */
 import { stoppedOf, stoppedText } from "@berth/fleet/membership/stops";
+import { shutdownTimeoutOf } from "@berth/model";
 import type { FleetAccess } from "../../commands/fleet-access.ts";
 import { refusal } from "../../operations/host-checks.ts";
 import { jobOperatorPrefix, shortId } from "../../status/items/job-items.ts";
 import { asPassing } from "./job-schema.ts";
 import type { JobTurn, StepHandler } from "./job-turn.ts";
 
+/** In addition to the time that the guest's own promise allows. */
 const shutdownLimitMs = 3_600_000;
 
 export function powerSteps(fleet: FleetAccess): Record<"stop" | "start", StepHandler> {
@@ -37,6 +39,11 @@ export function powerSteps(fleet: FleetAccess): Record<"stop" | "start", StepHan
     const copy = copies.find(({ host, owner }) => (host ?? owner) !== null);
     return copy && `${guest} is ${copy.state} on ${copy.host ?? copy.owner}`;
   };
+  const ownTimeoutMs = async (guest: string) => {
+    const { promises } = (await fleet.snapshot()).policy;
+    const promise = promises.filter((each) => each.kind === "guest").find(({ name }) => name === guest);
+    return (promise && shutdownTimeoutOf(promise, undefined)) ?? 0;
+  };
   return {
     stop: {
       async perform(turn) {
@@ -44,9 +51,10 @@ export function powerSteps(fleet: FleetAccess): Record<"stop" | "start", StepHan
         const active = copies.find(({ state }) => state === "running" || state === "paused");
         if (active !== undefined)
           throw refusal(`${turn.guest} is ${active.state} on ${active.host}, so nothing was done`);
+        const limitMs = shutdownLimitMs + (await ownTimeoutMs(turn.guest));
         await turn.begin();
         await stop(turn);
-        await turn.until(shutdownLimitMs, () => whyNotOff(turn.guest));
+        await turn.until(limitMs, () => whyNotOff(turn.guest));
         turn.log(`${turn.guest} is off.`);
       },
       recover: (turn) => lift(turn).then(() => "undone"),
