@@ -86,7 +86,7 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     start-check#reverting state-recorder#aboutToCommit stop-commands#pending store-prober#guests vacancy#tookMs
     switch-watches switch-watches#unconfirmed work-queue#dirty`,
   "under no name": `
-    dead-man-settings image-digests network.key restores record:config record:voter-active record:voter-next
+    dead-man-settings image-digests imports network.key restores record:config record:voter-active record:voter-next
     record:voter-quarantine-served record:voter-sealed`,
 };
 

@@ -7,6 +7,7 @@ import { describe, expect, it } from "vitest";
 import { createPeerRpc } from "../../src/core/peer-rpc.ts";
 import type { Service } from "../../src/core/service.ts";
 import { agentCalls } from "../../src/daemon/agent-calls.ts";
+import { loadCalls } from "../../src/load/load-calls.ts";
 import { planMoves, startMoves } from "../../src/operations/plan-moves.ts";
 import { deliver, peer } from "./host-context.ts";
 
@@ -94,10 +95,10 @@ describe("the notice of a call", () => {
       expect(await exchange(features)).toMatchObject([oldRequest, { kind: oldResponse }]);
   });
 
-  it("is `move-call` at level 5 for every call that names its host", () => {
+  it("is `move-call` at level 5 for every call of that level that names its host", () => {
     const { h1, sent } = connectedPair(level5);
     for (const [call, [, , { namesHost }]] of Object.entries(agentCalls)) {
-      if (call === "order") continue;
+      if (call === "order" || call in loadCalls) continue;
       h1.call("h2", call as never, {} as never).catch(() => {});
       expect(sent.at(-1)?.kind, call).toBe(namesHost ? "move-call" : "job-call");
     }

@@ -190,7 +190,9 @@ test("a move because of load leaves a busy host for one that stays below 60 %, a
       expect(to.matches).toContain(moved.placementKey);
       const assignedKib = fleet.guests.reduce((sum, each) => sum + (each.host === to.host ? each.memoryKib : 0), 0);
       expect(assignedKib).toBeLessThanOrEqual(to.capacityKib);
-      const broken = (now: Fleet) => brokenRules(now).filter(({ guest }) => guest === move.guest).length;
+      // Which guest of a scattered group counts as misplaced is a tie-break, so `together` judges the rule `with`.
+      const broken = (now: Fleet) =>
+        brokenRules(now).filter(({ guest, rule }) => guest === move.guest && !rule.startsWith("with=")).length;
       expect(broken(fleet)).toBeLessThanOrEqual(broken(before));
       expect(together(fleet).length).toBeGreaterThanOrEqual(together(before).length);
     }
