@@ -25,7 +25,7 @@ const confirmed = [
 ];
 
 export const omittedCommands: Readonly<Record<string, readonly string[]>> = {
-  "is not in the latest release": ["rename"],
+  "is not in the latest release": ["rename", "top"],
   "acts on membership, keys or settings": [
     ...["init", "join", "leave", "address", "remove", "role", "profile", "key", "backup", "restore"].map(
       (name) => `fleet ${name}`,
