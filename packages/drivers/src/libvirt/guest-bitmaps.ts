@@ -24,6 +24,13 @@ interface BlockNode {
 
 const granularity = 65_536;
 
+/** QEMU names a node by its options if its header does not describe its backing image, as with one on Ceph. */
+function pathOf({ file }: BlockNode): string | undefined {
+  return file.startsWith("json:")
+    ? (JSON.parse(file.slice(5)) as { file?: { filename?: string } }).file?.filename
+    : file;
+}
+
 export class GuestBitmaps {
   readonly #libvirt: Connection;
   readonly #domain: Domain;
@@ -67,7 +74,7 @@ export class GuestBitmaps {
    */
   async serve(node: string, name: string, scratchFile: string) {
     const nodes = (await this.#execute("query-named-block-nodes", { flat: true })) as readonly BlockNode[];
-    const scratch = nodes.find(({ drv, file }) => drv === "qcow2" && file === scratchFile)?.["node-name"];
+    const scratch = nodes.find((each) => each.drv === "qcow2" && pathOf(each) === scratchFile)?.["node-name"];
     const [copy, id] = ["berth-changed", `berth-${scratch}`];
     await this.#execute("block-dirty-bitmap-add", { node: scratch, name: copy, granularity, disabled: true });
     await this.#execute("block-dirty-bitmap-merge", { node: scratch, target: copy, bitmaps: [{ node, name }] });
