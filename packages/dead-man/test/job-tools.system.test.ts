@@ -25,7 +25,8 @@ async function blockedTool(command: string, isShared: boolean) {
   new JobToolList(runDir).add(tool.pid as number, "a", isShared);
   const stateOf = (pid?: number) => /\) (.)/.exec(readFileSync(`/proc/${pid}/stat`, "utf8"))?.[1];
   await expect.poll(() => stateOf(server.pid), soon).toBe("T");
-  await expect.poll(() => readFileSync(`/proc/${tool.pid}/stack`, "utf8"), soon).toMatch(/fuse/);
+  // On some kernels, a read waits for the page that the read-ahead has requested.
+  await expect.poll(() => readFileSync(`/proc/${tool.pid}/stack`, "utf8"), soon).toMatch(/fuse|filemap_read/);
   const isKilled = () => /^ShdPnd:.*1..$/m.test(readFileSync(`/proc/${tool.pid}/status`, "utf8"));
   return { runDir, server, isKilled, image: join(source, "image") };
 }
