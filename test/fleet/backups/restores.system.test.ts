@@ -104,13 +104,14 @@ test("a deletion deletes the restored disk, and names the former and the detache
   await backups.berth("start wiki");
   await backups.berth("stop wiki --yes");
   await backups.berth("restore wiki --yes");
-  await expect.poll(() => backups.images("wiki"), soon).not.toContain(restored);
-  const [unopened] = await backups.images("wiki");
-  const output = await backups.berth("delete wiki --disks --yes");
+  // A stopped guest can have an outdated definition on a former host, so the storage names the new disk.
+  const files = async () => (await backups.site.sh(`ls ${nasPath}/*wiki*.qcow2`)).trim().split("\n").sort();
   const kept = [`${nasPath}/wiki.qcow2`, restored, detached];
+  const [unopened] = (await files()).filter((path) => !kept.includes(path));
+  const output = await backups.berth("delete wiki --disks --yes");
   for (const path of kept) expect(output).toContain(`${path} is kept, because wiki no longer uses it`);
   expect(output).toContain(`${unopened} is deleted for good`);
-  expect((await backups.site.sh(`ls ${nasPath}/*wiki*.qcow2`)).trim().split("\n").sort()).toEqual(kept.sort());
+  expect(await files()).toEqual(kept.sort());
 });
 
 test("a successor that has moved to a pool neither gets the deleted guest's backups nor continues them", async () => {

@@ -110,7 +110,7 @@ export const areas: Readonly<Record<string, Area>> = {
       "test/fleet/disks/{seed-secrets,unrecorded-*}.system.test.ts",
       "test/fleet/disks/failed-flush.system.test.ts",
       "packages/storage/test/{failed-writes,ova}.system.test.ts",
-      "test/fleet/jobs/{checks,leftovers,new-disks,settings}.system.test.ts",
+      "test/fleet/jobs/{checks,leftovers,new-disks}.system.test.ts",
     ],
   },
   backups: {
