@@ -1,7 +1,7 @@
 #!/bin/bash
 # Usage: feed-watchdog.sh RUN_DIR [DEAD_MAN_UNIT]
 # Holds the watchdog devices that the dead-man has named, and feeds them while this host has a lease or has stopped its
-# guests (docs/protocol.md, step 27). Linux counts opening and closing a device as feeds, so this process outlives the
+# guests (docs/internals/protocol.md, step 27). Linux counts opening and closing a device as feeds, so this process outlives the
 # restarts of the agent and the dead-man. Its loop uses only builtins, because a host short of memory may not fork.
 set -u
 case ${1:-} in "" | -h | --help) exec sed -n '2,5s/^# //p' "$0" ;; esac
@@ -21,7 +21,7 @@ boot='' dead_man=0 timeout_ms=0 named='' held='' problem='' state=idle
 lease_end_ms=0 allowed_ms=0 has_guests=0 needed_ms=0 next_start_ms=0 starter=0 is_ending=0
 devices=() descriptors=()
 
-# Each file has one line, which begins with its version and the boot id (docs/formats.md).
+# Each file has one line, which begins with its version and the boot id (docs/internals/formats.md).
 read_fields() {
   [ -e "$run/watchdog-$1" ] && read -r -a fields < "$run/watchdog-$1" &&
     [ "${fields[0]:-}" = 1 ] && [ "${fields[1]:-}" = "$boot" ]

@@ -5,7 +5,7 @@ import { checkLinks } from "../repo/tidy/links.ts";
 
 const root = join(import.meta.dirname, "../..");
 const read = (path: string) => readFileSync(join(root, path), "utf8");
-const paths = globSync("docs/*.md", { cwd: root });
+const paths = globSync("docs/**/*.md", { cwd: root });
 const pages = paths.map((path) => ({ path, text: read(path) }));
 
 /** The findings of release 0.5.0. Status and the alerts link to a section for each. */
@@ -60,7 +60,7 @@ it("keeps every page and heading that a message or alert of the previous release
 
 it("has every page and heading that today's messages and alerts name", () => {
   const files = globSync(["packages/*/src/**/*.ts", "deploy/**/*.{yaml,service}"], { cwd: root });
-  const links = files.flatMap((file) => read(file).match(/(?<=\bdocs\/)[\w-]+\.md(?:#[\w-]+)?/g) ?? []);
+  const links = files.flatMap((file) => read(file).match(/(?<=\bdocs\/)[\w/-]+\.md(?:#[\w-]+)?/g) ?? []);
   expect(links).toContain("troubleshooting.md#guest_twice");
   expect(broken(links)).toEqual([]);
 });

@@ -8,7 +8,7 @@ import { buildProgram } from "../../packages/cli/src/program.ts";
 type Command = Awaited<ReturnType<typeof buildProgram>>;
 
 const root = join(import.meta.dirname, "../..");
-const files = globSync(["*.md", "docs/*.md", "packages/*/src/**/*.ts", "deploy/**/*.{sh,yaml,yml,service}"], {
+const files = globSync(["*.md", "docs/**/*.md", "packages/*/src/**/*.ts", "deploy/**/*.{sh,yaml,yml,service}"], {
   cwd: root,
 });
 

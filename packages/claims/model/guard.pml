@@ -1,5 +1,5 @@
 /*
- * One guest on a host whose agent, dead-man and feeder may each hang at any time (docs/protocol.md, step 27).
+ * One guest on a host whose agent, dead-man and feeder may each hang at any time (docs/internals/protocol.md, step 27).
  *
  * lease.pml shows that a fence comes no sooner than D_A after the last renewal, so the voters are one counter here.
  * Unlike there, time passes whatever the host does: only the watchdog device is certain to act. The feeder's check and

@@ -1,5 +1,5 @@
 /*
- * One host, three voters: the long lease of a hold (docs/protocol.md, step 15).
+ * One host, three voters: the long lease of a hold (docs/internals/protocol.md, step 15).
  *
  * Invariant: the host executes no guest once a majority has fenced it, or once new voters may fence it. lease.pml shows
  * that a lease needs to guarantee nothing more. A new incarnation is admitted exactly when a fence would be granted, so

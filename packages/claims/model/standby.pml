@@ -1,5 +1,5 @@
 /*
- * The standby of one voter (docs/protocol.md, step 24). lease.pml rests on one property of a voter: once it has
+ * The standby of one voter (docs/internals/protocol.md, step 24). lease.pml rests on one property of a voter: once it has
  * acknowledged a fence, no lease that it granted is still running. This model checks that property while the voter's
  * agent crashes and restarts any number of times, and its standby is preempted between any two steps. The host may be
  * under a standby too, so the voter also resumes a grant that has expired.

@@ -65,7 +65,7 @@ export interface ComparedDefinition extends DefinitionEdit {
   readonly reverts?: readonly Difference[];
 }
 
-/** Compares a definition with policy, following the table in docs/architecture.md. */
+/** Compares a definition with policy, following the table in docs/internals/architecture.md. */
 export function compareDefinition(request: ComparisonRequest): ComparedDefinition {
   const { inactive, active } = request;
   const wanted = withoutLeftDisks(request.wanted);

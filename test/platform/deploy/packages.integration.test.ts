@@ -44,7 +44,7 @@ function deadLinks(root: string): string[] {
 }
 
 function expectCompleteManual(root: string): void {
-  const manual = globSync(["README.md", "docs/*"], { cwd: checkout });
+  const manual = globSync(["README.md", "docs/**/*.*"], { cwd: checkout });
   expect(manual.filter((path) => !existsSync(join(root, path)))).toEqual([]);
   expect(deadLinks(root)).toEqual([]);
 }

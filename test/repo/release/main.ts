@@ -12,7 +12,7 @@ import { releaseSteps, rotationSteps } from "./steps.ts";
 
 exitOnHelp(`Usage: npm run test:release -- [STEP...] [--minutes N] [--table]
 Verifies a commit with every suite, skips the steps that have passed with the same inputs, and updates
-${durationsPath}. See docs/testing.md.
+${durationsPath}. See docs/internals/testing.md.
   STEP...      run only these steps, suites or files, such as: simulator differential
   --minutes N  run the most overdue files that CI leaves out, and stop N minutes after the set-up
   --table      run nothing, and list the steps with their results`);

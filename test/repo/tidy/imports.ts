@@ -1,7 +1,7 @@
 import { dirname, join, normalize } from "node:path/posix";
 import { type Finding, findingAt, isNode, type SourceFile, type SyntaxNode, walk } from "./source-file.ts";
 
-/** The workspaces that each package may import. It matches the table in docs/architecture.md. */
+/** The workspaces that each package may import. It matches the table in docs/internals/architecture.md. */
 export const layers: Readonly<Record<string, readonly string[]>> = {
   model: [],
   policy: ["model"],
@@ -214,7 +214,7 @@ export function checkDirection(files: readonly SourceFile[]): Finding[] {
           offset,
           `${own} imports ${name}`,
           `${own} may import ${allowed.slice(1).join(", ") || "no other workspace"}: ${againstLayers}; ` +
-            `to change the layers, edit test/repo/tidy/imports.ts and docs/architecture.md`,
+            `to change the layers, edit test/repo/tidy/imports.ts and docs/internals/architecture.md`,
         ),
       ];
     });

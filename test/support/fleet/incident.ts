@@ -42,7 +42,7 @@ export interface Figures {
 }
 
 /**
- * Upper bound from a fault until the guest runs elsewhere: D_A plus five times what docs/protocol.md ("Liveness")
+ * Upper bound from a fault until the guest runs elsewhere: D_A plus five times what docs/internals/protocol.md ("Liveness")
  * allows for claim, fence and start, because all hosts share two CPUs.
  */
 export function takeoverBoundMs(fleet: Fleet): number {

@@ -1,5 +1,5 @@
 /**
- * Converts a guest's advert between its sent form and its typed fields (docs/formats.md). Gossip stores and relays the
+ * Converts a guest's advert between its sent form and its typed fields (docs/internals/formats.md). Gossip stores and relays the
  * sent form, because that is what its origin has signed.
  */
 

@@ -1,5 +1,5 @@
 /**
- * Converts a host's advert between its sent form and its typed fields (docs/formats.md). The released format has no
+ * Converts a host's advert between its sent form and its typed fields (docs/internals/formats.md). The released format has no
  * room for new fields, so they are sent as tags among the placement keys, with a `~` prefix that no class has. Older
  * hosts relay them as keys that match no guest.
  */

@@ -1,5 +1,5 @@
 /**
- * The `runId` of registers, guest adverts and stored claims (docs/formats.md). Released agents reject unknown fields,
+ * The `runId` of registers, guest adverts and stored claims (docs/internals/formats.md). Released agents reject unknown fields,
  * so everything that was added to these values since travels inside this string.
  */
 
