@@ -1,8 +1,9 @@
 #!/bin/bash
 # Usage: feed-watchdog.sh RUN_DIR [DEAD_MAN_UNIT]
 # Holds the watchdog devices that the dead-man has named, and feeds them while this host has a lease or has stopped its
-# guests (docs/internals/protocol.md, step 27). Linux counts opening and closing a device as feeds, so this process outlives the
-# restarts of the agent and the dead-man. Its loop uses only builtins, because a host short of memory may not fork.
+# guests (docs/internals/protocol.md, step 27). Linux counts opening and closing a device as feeds, so this process
+# outlives the restarts of the agent and the dead-man. Its loop uses only builtins, because a host short of memory may
+# not fork.
 set -u
 case ${1:-} in "" | -h | --help) exec sed -n '2,5s/^# //p' "$0" ;; esac
 run=$1 unit=${2:-}

@@ -1,5 +1,6 @@
 /*
- * One guest, two hosts, three voters: lease, claim, fence, freeze, restart, reboot, release (docs/internals/protocol.md).
+ * One guest, two hosts, three voters: lease, claim, fence, freeze, restart, reboot, release
+ * (docs/internals/protocol.md).
  *
  * Time advances in ticks; all other steps are instantaneous and happen in any order. A delayed message is handled late,
  * and a lost one never. RENEW replies arrive at any time at which they still grant something, and the ACCEPT of an

@@ -1,5 +1,6 @@
 /*
- * Pinned claims (docs/internals/protocol.md). One guest has an owner, and a rival that is another host or the owner's clone.
+ * Pinned claims (docs/internals/protocol.md). One guest has an owner, and a rival that is another host or the owner's
+ * clone.
  *
  * lease.pml shows that the register is atomic, and that a guest on the dead-man's list stops before its host can be
  * fenced. This model takes both as given. A write may take effect at any later time, or never, and its reply may be

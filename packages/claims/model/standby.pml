@@ -1,8 +1,8 @@
 /*
- * The standby of one voter (docs/internals/protocol.md, step 24). lease.pml rests on one property of a voter: once it has
- * acknowledged a fence, no lease that it granted is still running. This model checks that property while the voter's
- * agent crashes and restarts any number of times, and its standby is preempted between any two steps. The host may be
- * under a standby too, so the voter also resumes a grant that has expired.
+ * The standby of one voter (docs/internals/protocol.md, step 24). lease.pml rests on one property of a voter: once it
+ * has acknowledged a fence, no lease that it granted is still running. This model checks that property while the
+ * voter's agent crashes and restarts any number of times, and its standby is preempted between any two steps. The host
+ * may be under a standby too, so the voter also resumes a grant that has expired.
  *
  * Times count down, and D is D_A. A seal or a newer incarnation ends grants in the same way as the fence.
  */

@@ -42,8 +42,8 @@ export interface Figures {
 }
 
 /**
- * Upper bound from a fault until the guest runs elsewhere: D_A plus five times what docs/internals/protocol.md ("Liveness")
- * allows for claim, fence and start, because all hosts share two CPUs.
+ * Upper bound from a fault until the guest runs elsewhere: D_A plus five times what docs/internals/protocol.md
+ * ("Liveness") allows for claim, fence and start, because all hosts share two CPUs.
  */
 export function takeoverBoundMs(fleet: Fleet): number {
   return grantMs(fleet.profile) + fleet.profile.renewMs + 10_000;

@@ -1,6 +1,6 @@
 /**
- * The texts with which a standby asks its peers whether they can take its guests (docs/internals/formats.md). They travel in the
- * nonce of a probe and of its reply. Earlier releases echo that field, and an echo is no verdict.
+ * The texts with which a standby asks its peers whether they can take its guests (docs/internals/formats.md). They
+ * travel in the nonce of a probe and of its reply. Earlier releases echo that field, and an echo is no verdict.
  */
 import type { GuestId } from "../base/types.ts";
 

@@ -1,6 +1,6 @@
 /**
- * Converts a guest's advert between its sent form and its typed fields (docs/internals/formats.md). Gossip stores and relays the
- * sent form, because that is what its origin has signed.
+ * Converts a guest's advert between its sent form and its typed fields (docs/internals/formats.md). Gossip stores and
+ * relays the sent form, because that is what its origin has signed.
  */
 
 import type { GuestAdvert } from "./messages.ts";

@@ -1,7 +1,7 @@
 /**
- * Converts a host's advert between its sent form and its typed fields (docs/internals/formats.md). The released format has no
- * room for new fields, so they are sent as tags among the placement keys, with a `~` prefix that no class has. Older
- * hosts relay them as keys that match no guest.
+ * Converts a host's advert between its sent form and its typed fields (docs/internals/formats.md). The released format
+ * has no room for new fields, so they are sent as tags among the placement keys, with a `~` prefix that no class has.
+ * Older hosts relay them as keys that match no guest.
  */
 
 import { type HostAdvert, matchesMax } from "./messages.ts";

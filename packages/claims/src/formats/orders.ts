@@ -1,4 +1,6 @@
-/** Converts the subjects of hold orders and the maintenance slot between text and values (docs/internals/formats.md). */
+/**
+ * Converts the subjects of hold orders and the maintenance slot between text and values (docs/internals/formats.md).
+ */
 
 import type { GuestId, HostId } from "../base/types.ts";
 import type { HoldSubject, StopOrder } from "./hold-messages.ts";

@@ -1,4 +1,7 @@
-/** Converts claims between their stored or sent form and the values that the core works with (docs/internals/formats.md). */
+/**
+ * Converts claims between their stored or sent form and the values that the core works with
+ * (docs/internals/formats.md).
+ */
 
 import type { ClaimValue, GuestId } from "../base/types.ts";
 import { slotRegister } from "./orders.ts";

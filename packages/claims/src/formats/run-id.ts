@@ -1,6 +1,6 @@
 /**
- * The `runId` of registers, guest adverts and stored claims (docs/internals/formats.md). Released agents reject unknown fields,
- * so everything that was added to these values since travels inside this string.
+ * The `runId` of registers, guest adverts and stored claims (docs/internals/formats.md). Released agents reject unknown
+ * fields, so everything that was added to these values since travels inside this string.
  */
 
 import type { Guard } from "../base/guard.ts";

@@ -1,4 +1,6 @@
-/** The files of `deploy/feed-watchdog.sh` (docs/internals/formats.md). They are plain text, because a shell reads them. */
+/**
+ * The files of `deploy/feed-watchdog.sh` (docs/internals/formats.md). They are plain text, because a shell reads them.
+ */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { ExtendedLease, FeedPermit, StopVerdict } from "@berth/claims";

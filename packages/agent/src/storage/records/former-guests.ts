@@ -1,6 +1,7 @@
 /**
  * Discards the state records and applied definitions of former guests, and reports the remaining ones to the protocol.
- * A guest's registers are deleted only when no host has any trace of the guest (docs/internals/protocol.md, "Retention").
+ * A guest's registers are deleted only when no host has any trace of the guest (docs/internals/protocol.md,
+ * "Retention").
  */
 
 import { type GuestId, isRecordCurrent, versionHost } from "@berth/claims";
