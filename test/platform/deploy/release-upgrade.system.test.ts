@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
 import { consoleLogOf, linuxGuestImage, virtInstallCommand } from "../../support/linux-guest/guest.ts";
 import { findFirmware, GuestFirmware, labelBytes, stateDirectory } from "../../support/linux-guest/guest-firmware.ts";
-import { inspectDisk, lostRecords, parseConsole } from "../../support/linux-guest/records.ts";
+import { type GuestRecord, inspectDisk, lostRecords, parseConsole } from "../../support/linux-guest/records.ts";
 import { packageOf, releases } from "../../support/released-checkout.ts";
 import { MachineRoom } from "../../support/transcript/machine-room.ts";
 
@@ -20,6 +20,7 @@ describe("a fleet of the previous release", () => {
   const machines = new MachineRoom();
   const boots: (string | undefined)[] = [];
   let label = "";
+  let backedUp: readonly GuestRecord[] = [];
   let skipReason: string | undefined;
 
   const on = (host: string, command: string) => machines.host(host).must(command);
@@ -48,6 +49,22 @@ describe("a fleet of the previous release", () => {
     await vi.waitFor(async () => expect(boots).not.toContain(await writesOn(host)), waitOptions);
     boots.push(consoleOn(host).synced.at(-1)?.boot);
     expect(firmwareOn(host).read()).toEqual({ bootEntry: label, tpm: label });
+  }
+
+  /** Returns the writes that the new backup must have. */
+  function backUp(owner: string) {
+    const synced = hosts.flatMap((host) => consoleOn(host).synced);
+    on(owner, "berth backup create db1");
+    return synced;
+  }
+
+  /** Restores the newest backup as a copy, so that db1 keeps its later writes. */
+  function expectRestored(copy: string, synced: readonly GuestRecord[]): void {
+    on("h1", `berth restore db1 --as ${copy} --yes`);
+    const file = on("h1", `cd /srv/guests; ls berth-${copy}-vda*`).trim();
+    expect(synced).not.toEqual([]);
+    expect(lostRecords(synced, inspectDisk(shared(`guests/${file}`)).records)).toEqual([]);
+    on("h1", `berth delete ${copy} --disks --yes`);
   }
 
   async function untilAllVote(): Promise<void> {
@@ -104,6 +121,11 @@ describe("a fleet of the previous release", () => {
     await expect.poll(() => copiesOfWeb(), waitOptions).toBe(0);
   });
 
+  it("backs the guest up", async () => {
+    await eventually("h1", "mkdir -p /share/backup; berth backup setup /share/backup --key-file /root/recovery.key");
+    backedUp = backUp("h1");
+  });
+
   it("upgrades the guest's host", () => install("current", ["h1"], "h1"));
 
   it("fails over with the firmware state while the releases are mixed", async () => {
@@ -126,7 +148,14 @@ describe("a fleet of the previous release", () => {
     expect(await writesOn("h1")).toBe(boots.at(-1));
   });
 
+  it("restores the release's backup, and one of its own", () => {
+    expectRestored("earlier", backedUp);
+    expectRestored("current", backUp("h1"));
+  });
+
   it("goes back host by host", () => install("earlier", members, "h1"));
+
+  it("then backs up and restores with the release", () => expectRestored("again", backUp("h1")));
 
   it("then restarts the guest from its newest state, and lifts the stop", async () => {
     on("h1", "virsh shutdown db1");
