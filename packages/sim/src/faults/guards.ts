@@ -28,7 +28,8 @@ export function withGuards(spec: FleetSpec, window: { times: FaultTimes; fromMs:
     forMs: randomDuration(random, window.times),
   };
   // A suspended host's device does not run, and a mistaken operator replaces the guard.
-  const hangs = random.chance(0.5) && !has("freeze", "clone", "confirm-dead", "reset-quorum") ? [hang] : [];
+  const mayHang = spec.isOrderly !== true && !has("freeze", "clone", "confirm-dead", "reset-quorum");
+  const hangs = random.chance(0.5) && mayHang ? [hang] : [];
   const faults = [...spec.faults, ...hangs].sort((a, b) => a.atMs - b.atMs);
   return { ...spec, guards, faults, tailMs: spec.tailMs + 30_000, ...(hasPowerFence && { hasPowerFence }) };
 }

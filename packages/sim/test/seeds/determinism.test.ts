@@ -72,3 +72,12 @@ test("seeds generate every kind of fault that is within the assumptions", () => 
   for (const kind of ["class", "add-host", "replace-voter", "drain", "release"]) expect(kinds).toContain(kind);
   for (const kind of ["lost-fsync", "drift", "both-stopped", "blind-freeze"]) expect(kinds).not.toContain(kind);
 });
+
+test("a fleet whose shutdown must be clean gets no hang from another option", () => {
+  const fleets = Array.from({ length: 200 }, (_, seed) => generateFleet(seed, { site: true, guards: true }));
+  const hangs = (isOrderly: boolean) =>
+    fleets.some(
+      (fleet) => (fleet.isOrderly === true) === isOrderly && fleet.faults.some(({ kind }) => kind === "both-stopped"),
+    );
+  expect([hangs(true), hangs(false)]).toEqual([false, true]);
+});
