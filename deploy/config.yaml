@@ -7,7 +7,7 @@
 # Classes to define on this host, in addition to the detected ones (`berth classes`).
 # classes: [rack_a]
 
-# Members of this group have full access to the agent without being root, including commands such as takeover.
+# Members of this group may operate guests and hosts without being root. That includes takeovers and reverts.
 socket_group: berth
 # Members of this group have read-only access.
 # observer_group: adm

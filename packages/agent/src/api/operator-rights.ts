@@ -1,6 +1,8 @@
 /** The commands of the help desk's socket. A command that is not listed here is refused there. */
+import { stoppedOf } from "@berth/fleet/membership/stops";
 import type { GuestCommand } from "../commands/command-table.ts";
 import type { Command } from "../operations/command-table.ts";
+import { jobOperatorPrefix } from "../status/items/job-items.ts";
 import { RefusedRequest } from "./api-failure.ts";
 import type { RouteContext } from "./route.ts";
 
@@ -16,8 +18,15 @@ export function operatorRefusal(): RefusedRequest {
 }
 
 /** @throws RefusedRequest */
-export function requireAllowed({ granted }: RouteContext, command: Command | GuestCommand): void {
+export function requireAllowed({ granted, agent }: RouteContext, command: Command | GuestCommand): void {
+  if (granted === "admin") return;
   // A backup that counts as scheduled lets retention thin the others of its day.
-  const isAllowed = allowed.includes(command.kind) && !(command.kind === "back-up" && command.scheduled);
-  if (granted !== "admin" && !isAllowed) throw operatorRefusal();
+  if (!allowed.includes(command.kind) || (command.kind === "back-up" && command.scheduled)) throw operatorRefusal();
+  if (command.kind !== "start" && command.kind !== "stop") return;
+  // Lifting or replacing the stop of a restore or a revert would end that job, which the help desk may not cancel.
+  const { by = "" } = stoppedOf(agent.snapshot(), command.guest) ?? {};
+  if (by.startsWith(jobOperatorPrefix))
+    throw new RefusedRequest(403, "NOT_AUTHORISED", `${command.guest} is stopped by ${by}`, {
+      remedy: "Wait until `berth get jobs` shows that the job has ended.",
+    });
 }

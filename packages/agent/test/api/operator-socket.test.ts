@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { operatorSocket } from "@berth/runtime/config/agent-config";
 import { expect, it } from "vitest";
+import { fakeAgent } from "../../../../test/support/fake-agent.ts";
 import { requireAllowed } from "../../src/api/operator-rights.ts";
 import { routes } from "../../src/api/route-table.ts";
 import { guestCommands } from "../../src/commands/command-table.ts";
@@ -29,7 +30,7 @@ it("beyond the views, the help desk reaches only the routes of its tasks", async
 it("of all commands, it may start, stop, reboot and back up", () => {
   const isAllowed = (granted: string) => (kind: string) => {
     try {
-      requireAllowed({ granted } as never, { kind } as never);
+      requireAllowed({ granted, agent: fakeAgent() } as never, { kind } as never);
       return true;
     } catch {
       return false;
@@ -60,4 +61,15 @@ it("has no socket unless its group is configured", async () => {
   const fixture = new ApiFixture();
   await fixture.serve();
   expect(existsSync(operatorSocket(fixture.socketPath))).toBe(false);
+});
+
+it.each(["start", "stop"] as const)("may %s a guest that a person has stopped, but none that a job has", (kind) => {
+  const attempt = (by: string) => () => {
+    const base = fakeAgent().snapshot();
+    const claims = { ...base.claims, stops: [{ guest: "web1", serial: 1, by, isConfirmed: true }] };
+    const context = { granted: "operator", agent: fakeAgent(() => ({ ...base, claims })) };
+    requireAllowed(context as never, { kind, guest: "web1" });
+  };
+  expect(attempt("ann")).not.toThrow();
+  expect(attempt("job 1234abcd of root")).toThrow("web1 is stopped by job 1234abcd");
 });
