@@ -30,7 +30,10 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   },
   "backup-contents": {
     description: "the files in a backup through libguestfs, the boot of a backup, and the undoing of a restore",
-    files: ["test/fleet/backups/contents/*.system.test.ts", "packages/storage/test/backups/guest-files.system.test.ts"],
+    files: [
+      "test/fleet/backups/contents/*.system.test.ts",
+      "packages/storage/test/backups/{guest-files,guestfish}.system.test.ts",
+    ],
     needs: ["libvirt", "fuse", "agent-guest", "guestfish"],
   },
   backups: {

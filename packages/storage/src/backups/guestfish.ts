@@ -61,7 +61,15 @@ export class Guestfish {
     ];
     // libvirt's back end would change the owner of the backup's files.
     const env = { ...process.env, ...settings, LIBGUESTFS_BACKEND: "direct", LC_ALL: "C" };
-    this.#child = spawn("guestfish", args, { cwd: directory, env, signal });
+    this.#child = spawn("guestfish", args, { cwd: directory, env, signal, detached: true });
+    // libguestfs ends its QEMU through a helper process, which may not exist yet, or no longer.
+    this.#child.on("exit", () => {
+      try {
+        process.kill(-(this.#child.pid as number), "SIGKILL");
+      } catch {
+        // The group is empty.
+      }
+    });
     this.#child.stdin.on("error", () => {});
     this.#lines = createInterface({ input: this.#child.stdout })[Symbol.asyncIterator]();
     let errors = "";
