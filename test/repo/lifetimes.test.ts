@@ -115,8 +115,8 @@ test("each store is assigned to one row of the table of lifetimes", () => {
   expect([...found].sort(), remedy).toEqual(assigned.sort());
 });
 
-test("the manual states the endings of each row", () => {
-  const rows = [...read("docs/membership.md").matchAll(/^\| \*\*(.+?)\*\* \|.*\| (.+?) \|$/gm)];
+test("the README of the package states the endings of each row", () => {
+  const rows = [...read("packages/claims/README.md").matchAll(/^\| \*\*(.+?)\*\* \|.*\| (.+?) \|$/gm)];
   const documented = rows.map(([, name = "", ends = ""]) => [
     name.toLowerCase(),
     [...ends.toLowerCase().matchAll(/\*(.+?)\*/g)].map(([, ending]) => ending),

@@ -1,6 +1,6 @@
 /**
  * Decides what ends with a host or a guest. State is stored under names, and names are used again, so each kind of
- * state has a row here. `docs/membership.md` explains the rows, and `test/repo/lifetimes.test.ts` assigns each store
+ * state has a row here. The package's README explains the rows, and `test/repo/lifetimes.test.ts` assigns each store
  * to one.
  */
 import type { FleetHost, HostId, HostIdentity } from "../base/types.ts";
