@@ -197,7 +197,7 @@ describe("a DRBD resource with two volumes", () => {
   it("can be recovered with the commands in the manual", async () => {
     const page = readFileSync(join(import.meta.dirname, "../../docs/drbd.md"), "utf8");
     const commands = (topic: string) => {
-      const item = page.split("\n- ").find((text) => text.includes(topic)) ?? "";
+      const item = page.split(/\n[-#]+ /).find((text) => text.includes(topic)) ?? "";
       return [...item.matchAll(/`(drbdadm [^`]+)`/g)].map(([, line]) => line?.replaceAll(" db", " r0")).join("\n");
     };
     await start(h1);

@@ -1,4 +1,4 @@
-/** What happens to the disks and the link of DRBD pools, and the commands of `docs/pools.md` that deal with it. */
+/** What happens to the disks and the link of DRBD pools, and the commands of `docs/drbd.md` that deal with it. */
 import { until } from "../../support/until.ts";
 import { poolNames, type ReplicaFault } from "../oracle/model.ts";
 import { DrbdEquipment } from "../site/drbd-equipment.ts";

@@ -17,7 +17,7 @@ for name in etc usr; do
   mount -t overlay -o "lowerdir=$PACKAGES/$name:/$name,upperdir=$system/$name/upper,workdir=$system/$name/work" overlay /$name
 done
 for path in /var/lib /var/log; do mount --bind $system$path $path; done
-for path in /var/cache /mnt /dev/shm; do mount -t tmpfs tmpfs $path; done
+for path in /var/cache /mnt /srv /dev/shm; do mount -t tmpfs tmpfs $path; done
 # PrivateTmp needs both directories writable. They keep their content, since the checkout may be there.
 for path in /tmp /var/tmp; do
   mkdir -p $system$path/{upper,work}

@@ -39,7 +39,7 @@ export function quote(word: string): string {
 
 /**
  * A machine sees the test machine's files read-only, and the lab's directory writable at the same path. Its disks and
- * synced writes to `/etc`, `/usr`, `/var/lib` and `/var/log` survive a power cut. `/run` and `/mnt` do not.
+ * synced writes to `/etc`, `/usr`, `/var/lib` and `/var/log` survive a power cut. `/run`, `/mnt` and `/srv` do not.
  */
 export class Machine {
   readonly name: HostName;

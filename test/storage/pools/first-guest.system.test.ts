@@ -1,4 +1,4 @@
-/** Follows docs/pools.md for Ceph, with the package and its units. The other pools' tests follow their own sections. */
+/** Follows docs/ceph.md, with the package and its units. The other pools' tests follow their own pages. */
 
 import { shellWord } from "@berth/model";
 import { afterAll, expect, it, vi } from "vitest";
@@ -41,7 +41,8 @@ it("the documented steps give two guests that can fail over", async () => {
   await new Replay("docs/tutorial.md", machines).play(installations);
   shortenShutdowns(machines);
   await new Replay("docs/tutorial.md", machines).play(fleet.slice(installations.length));
-  await new Replay("docs/pools.md", machines).play([...add, ...small]);
+  await new Replay("docs/ceph.md", machines).play(add);
+  await new Replay("docs/pools.md", machines).play(small);
   const protectedGuest = { state: "running", failover: { ready: [expect.any(String)] } };
   await expect
     .poll(() => JSON.parse(on("h1", "berth get guests -o json 2>/dev/null")).items, {

@@ -1,23 +1,22 @@
-/** The commands of docs/pools.md, and those of the tutorial that come before them. */
+/** The commands that lead from bare machines to a guest in a pool, from the page of each storage and the tutorial. */
 import { readFileSync } from "node:fs";
 import { readTranscript } from "../../support/transcript/transcript.ts";
 
-const sections = ["tutorial", "pools"].flatMap((page) =>
-  readTranscript(readFileSync(new URL(`../../../docs/${page}.md`, import.meta.url), "utf8")),
-);
-const titles = { drbd: "Local disks", dir: "A NAS", rbd: "Ceph" };
+const pages = { drbd: "drbd", dir: "nfs", rbd: "ceph" };
 
-export type PoolType = keyof typeof titles;
+export type PoolType = keyof typeof pages;
 
-const stepsOf = (title: string) =>
-  sections.find((each) => each.title === title)?.steps.filter((step) => step.kind === "typed") ?? [];
+function stepsOf(page: string, title: string) {
+  const sections = readTranscript(readFileSync(new URL(`../../../docs/${page}.md`, import.meta.url), "utf8"));
+  return sections.find((each) => each.title === title)?.steps.filter((step) => step.kind === "typed") ?? [];
+}
 
 export function documented(type: PoolType) {
   return {
-    prepare: stepsOf(titles[type]),
-    fleet: [...stepsOf("Install"), ...stepsOf("Create the fleet")],
-    add: stepsOf("Add the pool").filter(({ command }) => command.includes(` ${type}:`)),
-    guests: stepsOf("Create guests"),
+    prepare: stepsOf(pages[type], "Prepare the hosts"),
+    fleet: [...stepsOf("tutorial", "Install"), ...stepsOf("tutorial", "Create the fleet")],
+    add: stepsOf(pages[type], "Add the pool"),
+    guests: stepsOf("pools", "Create guests"),
   };
 }
 

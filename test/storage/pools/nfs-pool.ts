@@ -13,10 +13,10 @@ export const nfsPool: PoolKind = {
   format: "qcow2",
   hasSnapshots: true,
   type: "dir",
-  listing: "ls /mnt/guests",
+  listing: "ls /srv/guests",
   backups: "/mnt/backups",
   broken: () => ["dir:/var/lib", /On h2: no shared storage is mounted/],
-  withVolume: (name, work) => `setpriv --reuid=libvirt-qemu ${work(`/mnt/guests/${name}.qcow2`)}`,
+  withVolume: (name, work) => `setpriv --reuid=libvirt-qemu ${work(`/srv/guests/${name}.qcow2`)}`,
   start: () =>
     startLabTestbed(
       async (lab, hosts) => {

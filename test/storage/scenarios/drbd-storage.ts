@@ -9,7 +9,7 @@ import type { Host } from "./writing-guest.ts";
 
 const page = readFileSync(join(import.meta.dirname, "../../../docs/drbd.md"), "utf8");
 const [resourceFile = "", onBothHosts = "", onFirstHost = "", diskXml = ""] = [
-  ...page.matchAll(/^```\w+\n(.*?)^```$/gms),
+  ...page.matchAll(/^```(?:text|sh|xml)\n(.*?)^```$/gms),
 ].map(([, block]) => block);
 
 /** Stands in for the manual's LVM volume. */

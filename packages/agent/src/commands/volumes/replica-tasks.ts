@@ -209,7 +209,7 @@ export async function verifyReplicas(deps: TaskDependencies, task: TaskOf<"verif
       }
       if (problems > 0)
         throw refusal(
-          `${problems} of ${formatCount(names.length, "volume")} could not be shown to be equal; see "Compare the replicas" in docs/pools.md`,
+          `${problems} of ${formatCount(names.length, "volume")} could not be shown to be equal; see docs/drbd.md#compare-the-replicas`,
         );
     },
     results: () => [
