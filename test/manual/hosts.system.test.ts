@@ -4,10 +4,8 @@ import { replayPage } from "../support/transcript/replay.ts";
 import { bootstrapShop, shortenShutdowns } from "./shop.ts";
 
 const machines = new MachineRoom();
-const [hosts, everyMachine] = [
-  ["h1", "h2"],
-  ["h1", "h2", "nas"],
-];
+const hosts = ["h1", "h2"];
+const everyMachine = [...hosts, "nas"];
 const on = (host: string, script: string) => machines.host(host).must(`set -e; export USER=root; ${script}`);
 const soon = (host: string, script: string) => vi.waitFor(() => on(host, script), { timeout: 90_000, interval: 500 });
 
@@ -37,6 +35,7 @@ const meanwhile = {
       .toEqual([]);
     for (const name of everyMachine) await machines.powerCut(name);
     await Promise.all(everyMachine.map((name) => machines.powerOn(name)));
+    for (const name of hosts) on(name, "mount --bind /share/stick /media/stick");
   },
   "h3 is prepared": () => machines.replace("h3"),
   "h3 is reinstalled": () => machines.replace("h3"),

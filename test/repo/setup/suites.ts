@@ -154,7 +154,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   },
   manual: {
     description: "the transcripts of the operations manual, typed on systemd hosts",
-    files: ["test/manual/{guests,hosts,maintenance,operations}.system.test.ts"],
+    files: ["test/manual/{guests,hosts,maintenance,operations,pools}.system.test.ts"],
     needs: ["libvirt", "systemd-host", "restic"],
   },
   monitoring: {
