@@ -38,7 +38,7 @@ export const commandTable: readonly CommandEntry[] = [
   {
     name: "get",
     group: "Inspection commands:",
-    summary: "list guests, hosts, networks, claims, promises, holds or moves",
+    summary: "list guests, hosts, pools, jobs or other things that the fleet has",
     load: () => import("./commands/get.ts"),
   },
   {
@@ -74,7 +74,7 @@ export const commandTable: readonly CommandEntry[] = [
   {
     name: "config",
     group: "Inspection commands:",
-    summary: "show or check this host's configuration",
+    summary: "show or check this host's configuration, or change the fleet's",
     load: () => import("./commands/config.ts"),
   },
   {
@@ -116,7 +116,7 @@ export const commandTable: readonly CommandEntry[] = [
   {
     name: "new",
     group: "Guest commands:",
-    summary: "generate policy for a new guest from a cloud image or an installer",
+    summary: "create a guest from a cloud image or an installer",
     load: () => import("./commands/new.ts"),
   },
   {
@@ -152,7 +152,7 @@ export const commandTable: readonly CommandEntry[] = [
   {
     name: "set",
     group: "Guest commands:",
-    summary: "change a guest's memory, CPUs or disk size",
+    summary: "change a guest's size, pool, labels, placement or other settings",
     load: () => import("./commands/set.ts"),
   },
   {
@@ -188,7 +188,7 @@ export const commandTable: readonly CommandEntry[] = [
   {
     name: "backup",
     group: "Guest commands:",
-    summary: "set up daily backups, or create, list or verify them",
+    summary: "set up, create, list or test backups, or get files from them",
     load: () => import("./commands/backup.ts"),
   },
   {
@@ -200,7 +200,7 @@ export const commandTable: readonly CommandEntry[] = [
   {
     name: "pool",
     group: "Guest commands:",
-    summary: "add or remove storage for new disks",
+    summary: "add, inspect, repair or remove storage for new disks",
     load: () => import("./commands/pool.ts"),
   },
   {

@@ -53,7 +53,7 @@ const introduction = `Everyday use:
   berth get guests                  what runs where?
   berth explain guest/web1          why does it run there, or not at all?
   berth events --since 1h           what has happened?
-  berth new web2 --image FILE --ssh-key FILE --push
+  berth new web2 --pool main --image FILE --ssh-key FILE --bridge br0 --push
                                     create a guest from a cloud image
   berth set web1 --memory 4G        resize a guest
   berth console web1                attach to its console
@@ -67,9 +67,10 @@ Create a fleet:
   berth fleet init --tokens 2       on the first host; prints two join tokens
   berth fleet join                  on each other host
   berth witness                     on a third machine, if there are only two hosts
-  berth import --all --host any > site.cf
-                                    on the first host: write policy for its guests
-  berth policy push site.cf --wait  deploy that policy
+  berth pool add main dir:/srv/guests
+                                    name the shared storage for new disks
+  berth import --all --host any --push
+                                    take over the guests that already run
 `;
 
 const overview = `

@@ -22,7 +22,7 @@ describe("the command line", () => {
   it("begins the help with everyday commands and the creation of a fleet", async () => {
     const [everyday, creation] = (await run(["--help"])).stdout.split("\n\n");
     expect(everyday).toMatch(/^Everyday use:\n {2}berth status /);
-    expect(creation).toMatch(/fleet init.*fleet join.*witness.*import.*policy push/s);
+    expect(creation).toMatch(/fleet init.*fleet join.*witness.*pool add.*import/s);
   });
 
   it("lists each command under the heading of its group", async () => {

@@ -1,4 +1,4 @@
-/** A fire destroys every machine and every disk. The fleet and its database come back as docs/backups.md says. */
+/** A fire destroys every machine and every disk. The fleet and its database come back as docs/failures.md says. */
 import { copyFileSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { cloudImage } from "../../support/linux-guest/cloud-image.ts";
@@ -69,9 +69,9 @@ it("restores the fleet on new machines and empty storage, with every row that wa
     site.on(host, "dpkg -i /share/*.deb");
   }
 
-  const manual = readFileSync(new URL("../../../docs/backups.md", import.meta.url), "utf8");
-  const section = manual.split("\n## ").find((text) => text.startsWith("Restore the whole fleet")) ?? "";
-  const steps = [...section.replaceAll(/\bnas\b/g, "h3").matchAll(/^ {4}(\w+)# (.*)$/gm)];
+  const manual = readFileSync(new URL("../../../docs/failures.md", import.meta.url), "utf8");
+  const section = manual.split("\n## ").find((text) => text.startsWith("All machines are lost")) ?? "";
+  const steps = [...section.replaceAll(/\bnas\b/g, "h3").matchAll(/^(\w+)# (?!berth status)(.*?)(?: +# soon)?$/gm)];
   expect(steps).toHaveLength(5);
   // The agents need a moment before they accept the reset, and before every member has reported its guests.
   for (const [, host = "", command] of steps)

@@ -7,9 +7,9 @@ import { Lab } from "./lab.ts";
 const patience = { timeout: 900_000, interval: 5_000 };
 vi.setConfig({ testTimeout: 3_600_000 });
 
-const manual = readFileSync(new URL("../../../docs/guests.md", import.meta.url), "utf8");
+const manual = readFileSync(new URL("../../../docs/networks.md", import.meta.url), "utf8");
 const section = manual.split("\n## ").find((text) => text.startsWith("Put a guest into a VLAN")) ?? "";
-const [filtering = "", bridgeForEach = ""] = section.match(/(?:^ {4}\S.*\n)+/gm) ?? [];
+const [bridgeForEach = "", filtering = ""] = section.match(/(?:^ {4}\S.*\n)+/gm) ?? [];
 const mac = "52:54:00:0f:00:20";
 
 /** The host has the guest web2 without a VLAN, and the uplink eno1. */

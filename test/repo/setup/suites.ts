@@ -155,7 +155,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   manual: {
     description: "the transcripts of the operations manual, typed on systemd hosts",
     files: ["test/manual/{guests,maintenance,operations}.system.test.ts"],
-    needs: ["libvirt", "systemd-host", "restic"],
+    needs: ["libvirt", "systemd-host", "fuse", "guestfish", "restic"],
   },
   monitoring: {
     description: "the status page in Chromium, alerts and dashboard in promtool",

@@ -26,7 +26,7 @@ export function define(command: Command, session: Session): void {
     .argument("<name>", "the name of the clone")
     .option("--host <class>", "hosts that may run the clone (default: those of the original)")
     .option("--pool <name>", "the pool of its disks (default: beside those of the original)")
-    .option("--down", "promise the clone as down, so that you can prepare its disks first");
+    .option("--down", "keep the clone off until `berth set --up`, as for a template");
   addChangeOptions(addAddressOptions(addInterfaceOptions(command))).action(
     (text: string, name: string, options: Options) => clone(parseGuest(text), name, options, session),
   );

@@ -27,7 +27,7 @@ export function define(command: Command, session: Session): void {
   addGuestOptions(command)
     .argument("<guest>", "its name")
     .option("--pool <name>", "create its disk in this pool, as a copy of the image")
-    .option("--push", "add it to the fleet's policy, and wait")
+    .option("--push", "add it to the fleet's policy, and wait (default: only print its policy)")
     .option("--if-absent", "with --push: change nothing if the fleet has a guest of this name");
   addPlanOption(addSignOptions(command)).action((name: string, options: NewOptions) => create(name, options, session));
 }

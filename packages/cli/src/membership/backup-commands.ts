@@ -140,5 +140,5 @@ The old machine must be permanently off: if the systemd unit is installed, the a
 Join tokens in the backup are revoked. Configuration files that this machine lacks are installed.
 The saved state records and stops apply only if all hosts were lost.
 The fleet readmits the host automatically while a host with the fleet key is running. If all hosts were lost, start
-with one that has the fleet key: see docs/failures.md, "Backup and recovery".
+with one that has the fleet key: see docs/failures.md#all-machines-are-lost.
 `;
