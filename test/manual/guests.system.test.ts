@@ -51,6 +51,6 @@ const stage: Stage = {
   },
 };
 
-for (const page of ["guests", "networks", "snapshots", "monitoring", "placement", "migration", "backups"]) {
+for (const page of ["guests", "networks", "snapshots", "monitoring", "migration", "placement", "backups"]) {
   replayPage(`docs/${page}.md`, stage);
 }

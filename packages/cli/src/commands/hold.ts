@@ -84,5 +84,5 @@ async function list(options: Options, session: Session): Promise<void> {
 const help = `
 A held host keeps its guests running without any network, and they do not fail over, even if it dies. A held guest is
 not started, stopped or moved. Do not disconnect anything before the command returns. It is refused (exit code 6)
-without quorum, or while a member is unreachable or runs a release without holds. Without options it lists the holds.
+without quorum, or while a member is unreachable. Without options it lists the holds.
 `;

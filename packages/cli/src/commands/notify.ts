@@ -46,5 +46,5 @@ const receiverView: ListView<ReceiverItem> = {
 };
 
 const help = `
-This host's agent sends the test, with the settings that it started with. The exit code is 1 if a receiver fails.
+This host's agent sends the test, with the settings that are in force there. The exit code is 1 if a receiver fails.
 `;

@@ -39,7 +39,9 @@ const leaveSeconds = 60;
 export function defineLeaveCommand(fleet: Command, session: Session): void {
   addFleetOptions(addOutcomeOption(addConfirmOption(fleet.command("leave"))))
     .summary("take this host out of its fleet")
-    .description("Takes this host out of its fleet and moves the fleet's files aside. Its agent must be stopped.")
+    .description(
+      "Takes this host out of its fleet and moves the fleet's files aside. Stop its agent first, except on the last host.",
+    )
     .option("--prepare", "only provide what the guests need to start without Berth, and stay in the fleet")
     .option("--force", "leave even if this host is still on the member list or owns guests")
     .option("--reason <text>", "reason, for the audit trail; required with --force")
