@@ -41,7 +41,7 @@ function exampleSnapshot(): AgentSnapshot {
     guests: Object.fromEntries(guests.map(({ name, host }) => [name, host])),
     advert: Object.fromEntries(advert),
   });
-  const profile = profiles["lan-watchdog"];
+  const profile = profiles["lan-guarded"];
   const facts = byHost((host) => ({
     ageMs: 100,
     what: {

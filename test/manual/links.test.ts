@@ -1,5 +1,5 @@
 import { globSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { expect, it } from "vitest";
 import { checkLinks } from "../repo/tidy/links.ts";
 
@@ -65,8 +65,8 @@ it("has every page and heading that today's messages and alerts name", () => {
   expect(broken(links)).toEqual([]);
 });
 
-it("lists every page in the README", () => {
-  const [, contents = ""] = read("README.md").split("## Documentation");
-  const unlisted = paths.filter((path) => !contents.includes(`(${path})`));
-  expect(unlisted).toEqual([]);
+it("lists every page on the manual's first one", () => {
+  const [, contents = ""] = read("docs/README.md").split("## All pages");
+  const unlisted = paths.filter((path) => !contents.includes(`(${relative("docs", path)})`));
+  expect(unlisted).toEqual(["docs/README.md"]);
 });
