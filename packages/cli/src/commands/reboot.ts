@@ -24,7 +24,7 @@ export function define(command: Command, session: Session): void {
 }
 
 async function prepareReboot(guest: string, context: PowerContext<Options>): Promise<GuestAct> {
-  const { client, options, session, timeoutSeconds } = context;
+  const { client, listing, options, session, timeoutSeconds } = context;
   const force = options.force === true;
   const request = { command: { kind: "reboot", guest, force }, operator: context.operator } as const;
   const { plan, send, remoteOperator: operator } = await prepare(client, request);
@@ -32,7 +32,7 @@ async function prepareReboot(guest: string, context: PowerContext<Options>): Pro
   const what = force ? `reset on ${host}, and loses what it has not written to disk` : `rebooted on ${host}`;
   const finish = async () => {
     const isDone = (copies: readonly GuestItem[]) => copies.some(({ state }) => state === "running");
-    if (options.wait) await awaitGuest({ guest, isDone, timeoutSeconds, what: "the reboot" }, client, session);
+    if (options.wait) await awaitGuest({ guest, isDone, timeoutSeconds, what: "the reboot" }, listing, session);
     session.note(`${guest} was ${force ? "reset" : "asked to reboot"} on ${host}.`);
     // The guest OS may ignore a reboot request, so only a reset counts as done.
     const outcome = force && options.wait ? "done" : "asked";

@@ -5,7 +5,6 @@ import type { Session } from "../core/session.ts";
 import {
   addPowerOptions,
   awaitGuest,
-  copiesOf,
   isUp,
   type PowerContext,
   type PowerOptions,
@@ -22,10 +21,10 @@ export function define(command: Command, session: Session): void {
 }
 
 async function prepareStart(guest: string, context: PowerContext<PowerOptions>): Promise<GuestAct> {
-  const { client, operator, session } = context;
+  const { client, listing, operator, session } = context;
   const { plan, send } = await prepare(client, { command: { kind: "start", guest, operator }, operator });
   const wasStopped = plan.unchanged !== true;
-  const why = context.options.dryRun && whyKeptDown(await copiesOf(guest, client));
+  const why = context.options.dryRun && whyKeptDown(await listing.copiesOf(guest));
   const result = why === undefined ? "and it will start" : `but it stays off: ${why}`;
   return {
     sentence: wasStopped ? `The stop of ${guest} will end, ${result}.` : `${guest} is not stopped.`,
@@ -41,15 +40,15 @@ async function prepareStart(guest: string, context: PowerContext<PowerOptions>):
 async function awaitStart(
   guest: string,
   wasStopped: boolean,
-  { client, operator, options, session, timeoutSeconds, count }: PowerContext<PowerOptions>,
+  { listing, operator, options, session, timeoutSeconds, count }: PowerContext<PowerOptions>,
 ): Promise<CommandOutcome> {
-  let copies = await copiesOf(guest, client);
+  let copies = await listing.copiesOf(guest);
   const keptDown = whyKeptDown(copies);
   const waits = wasStopped && options.wait && keptDown === undefined;
   if (waits)
     copies = await awaitGuest(
       { guest, isDone: (now) => now.some(isUp), timeoutSeconds, what: "the start" },
-      client,
+      listing,
       session,
     );
   const up = copies.find(isUp);

@@ -34,5 +34,5 @@ export async function awaitEffects(
       );
     return { done: true };
   };
-  await waitUntil({ poll, timeoutSeconds, what: "the change", quiet: true }, session);
+  await waitUntil({ poll, timeoutSeconds, what: "the change", isBrief: true, quiet: true }, session);
 }

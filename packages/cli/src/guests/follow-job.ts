@@ -55,7 +55,7 @@ export async function followJob(
   };
   const what = `job ${shortId(job)}`;
   const afterwards = `${what} continues; see \`berth get jobs\``;
-  await waitUntil({ poll, timeoutSeconds, what, afterwards, periodMs, signal, cancel }, session);
+  await waitUntil({ poll, timeoutSeconds, what, afterwards, periodMs, isBrief: true, signal, cancel }, session);
   requireDone(job);
 }
 

@@ -10,6 +10,7 @@ import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions } from "../output/outcomes.ts";
 import { guestStateText } from "../views/guest-state.ts";
 import { type Progress, type Wait, waitUntil } from "../waiting/wait.ts";
+import { GuestListing } from "./guest-listing.ts";
 import {
   actOnGuests,
   addGuestSelection,
@@ -40,6 +41,7 @@ export interface PowerContext<Options extends PowerOptions> {
   readonly options: Options;
   readonly session: Session;
   readonly client: AgentClient;
+  readonly listing: GuestListing;
   readonly operator: string;
   readonly timeoutSeconds: number;
   /** Of the command's guests. */
@@ -59,7 +61,9 @@ export async function runPowerCommand<Options extends PowerOptions>(
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const client = await connect(options, session);
   const guests = await selectGuests(texts, options, client);
+  const listing = new GuestListing(client);
   const context = {
+    listing,
     options,
     session,
     client,
@@ -71,7 +75,10 @@ export async function runPowerCommand<Options extends PowerOptions>(
     what: `the ${command}`,
     asks: command !== "start",
     steps: command === "stop" && guests.length > 1 ? await stopSteps(guests, client) : undefined,
-    prepare: (guest: string) => prepare(guest, context),
+    async prepare(guest: string): Promise<GuestAct> {
+      const act = await prepare(guest, context);
+      return { ...act, begin: () => act.begin().finally(() => listing.invalidate()) };
+    },
   };
   await actOnGuests(guests, batch, options, session);
 }
@@ -85,10 +92,6 @@ async function stopSteps(guests: readonly string[], client: AgentClient): Promis
   return steps.sort(([a], [b]) => a - b).map(([, step]) => step);
 }
 
-export async function copiesOf(guest: string, client: AgentClient): Promise<readonly GuestItem[]> {
-  return (await client.list("guests")).items.filter(({ name }) => name === guest);
-}
-
 interface GuestWait extends Pick<Wait, "timeoutSeconds" | "what"> {
   readonly guest: string;
   readonly isDone: (copies: readonly GuestItem[]) => boolean;
@@ -97,21 +100,22 @@ interface GuestWait extends Pick<Wait, "timeoutSeconds" | "what"> {
 /** Returns the guest's copies once they satisfy `isDone`. @throws CliError NOT_DONE_YET */
 export async function awaitGuest(
   { guest, isDone, ...wait }: GuestWait,
-  client: AgentClient,
+  listing: GuestListing,
   session: Session,
 ): Promise<readonly GuestItem[]> {
   let copies: readonly GuestItem[] = [];
   let why: string | undefined;
   const explainsAtMs = performance.now() + explainsAfterMs;
   const poll = async (): Promise<Progress> => {
-    copies = await copiesOf(guest, client);
+    copies = await listing.copiesOf(guest);
     if (isDone(copies)) return { done: true };
+    listing.invalidate();
     const states = copies.map(({ state, host }) => (host === null ? state : `${state} on ${host}`));
     // A reason may count seconds, so it is read once.
     if (performance.now() > explainsAtMs) why ??= copies.map(reasonOf).find(Boolean);
     return { done: false, left: `${guest} is ${states.join(", ") || "nowhere"}${why ? `: ${why}` : ""}` };
   };
-  await waitUntil({ ...wait, poll, listedBy: client }, session);
+  await waitUntil({ ...wait, poll, isBrief: true, listedBy: listing.client }, session);
   return copies;
 }
 
@@ -142,6 +146,10 @@ export async function awaitStart(
   const isDone = (copies: readonly GuestItem[]) =>
     copies.some(isUp) || copies.some(isStopped) || whyKeptDown(copies) !== undefined;
   const timeoutSeconds = parsePeriod("--timeout", timeout);
-  const copies = await awaitGuest({ guest, isDone, timeoutSeconds, what: "the start" }, client, session);
+  const copies = await awaitGuest(
+    { guest, isDone, timeoutSeconds, what: "the start" },
+    new GuestListing(client),
+    session,
+  );
   session.note(guestStateText(guest, copies));
 }

@@ -8,7 +8,8 @@ import type { Session } from "../core/session.ts";
 import { type OutcomeOptions, wantsData } from "../output/outcomes.ts";
 import { guestStateText } from "../views/guest-state.ts";
 import { type Progress, waitUntil } from "../waiting/wait.ts";
-import { copiesOf, isUp } from "./guest-power.ts";
+import { GuestListing } from "./guest-listing.ts";
+import { isUp } from "./guest-power.ts";
 
 /** A usual start takes less. A guest that takes longer probably lacks a host. */
 const startSeconds = 15;
@@ -43,7 +44,7 @@ export async function noteResult(command: GuestCommand, options: AgentOptions & 
     const client = await connect(options, session);
     let copies: readonly GuestItem[] = [];
     const poll = async (): Promise<Progress> => {
-      copies = await copiesOf(guest, client);
+      copies = await new GuestListing(client).copiesOf(guest);
       const isSettled = copies.some((copy) => isUp(copy) || staysOff(copy));
       return isSettled || !mayStart ? { done: true } : { done: false, left: `${guest} does not run yet` };
     };

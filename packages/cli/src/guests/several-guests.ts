@@ -84,6 +84,8 @@ export interface GuestAct {
   readonly asSeenBy: string;
   /** Resolves once the fleet has accepted the command, with the wait for its result. */
   begin(): Promise<() => Promise<CommandOutcome>>;
+  /** Called once all guests of the step have begun, before the first wait. */
+  onAccepted?(): Promise<void>;
 }
 
 interface Batch {
@@ -116,7 +118,11 @@ export async function actOnGuests(
         [...acts].filter(([guest]) => step.includes(guest)),
         ({ begin }) => begin(),
       );
-      outcomes.push(...(await results.map(begun, (finish) => finish())).values());
+      const accepted = await results.forEach([...begun.keys()], async (guest) => {
+        await acts.get(guest)?.onAccepted?.();
+      });
+      const waits = [...begun].filter(([guest]) => accepted.has(guest));
+      outcomes.push(...(await results.map(waits, (finish) => finish())).values());
     }
     await printOutcomes(outcomes, options, session, [...acts.values()][0]?.asSeenBy);
   }

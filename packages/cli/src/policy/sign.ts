@@ -208,5 +208,6 @@ async function waitForHosts(
       ? { done: true }
       : pending(`waiting for ${behind.join(", ")} to follow policy ${signed}`);
   };
-  await waitUntil({ poll, timeoutSeconds, what: "the rollout", listedBy: await connect(options, session) }, session);
+  const listedBy = await connect(options, session);
+  await waitUntil({ poll, timeoutSeconds, what: "the rollout", isBrief: true, listedBy }, session);
 }

@@ -6,14 +6,18 @@ import { type Progress, uninterrupted, waitUntil } from "../waiting/wait.ts";
 /** Peers send their events every second, so the last ones arrive after the shutdown is complete. */
 const peerEvents = { what: "the delivery of events", timeoutSeconds: 2, periodMs: 250 };
 
-/** Warns of those of `guests` that were destroyed since this wall-clock time. Returns them, or null if that is unknown. */
+/**
+ * Warns of those of `guests` that were destroyed since this wall-clock time. Returns them, or null if that is unknown.
+ * @param offSeconds how long the guests are known to have been off, which counts toward the wait for their events
+ */
 export async function reportForcedGuests(
   client: AgentClient,
   guests: readonly string[],
   sinceMs: number,
   session: Session,
+  offSeconds = 0,
 ): Promise<readonly string[] | null> {
-  const forced = await forcedGuests(client, guests, sinceMs, session).catch((error: unknown) => {
+  const forced = await forcedGuests(client, guests, sinceMs, session, offSeconds).catch((error: unknown) => {
     session.note(`warning: it is unknown whether a guest was powered off by force: ${reasonOf(error)}`, "yellow");
     return null;
   });
@@ -27,6 +31,7 @@ async function forcedGuests(
   guests: readonly string[],
   sinceMs: number,
   session: Session,
+  offSeconds: number,
 ): Promise<readonly string[]> {
   if (guests.length === 0) return [];
   const [forced, open] = [new Set<string>(), new Set(guests)];
@@ -38,7 +43,8 @@ async function forcedGuests(
     }
     return open.size === 0 ? { done: true } : { done: false, left: "events are missing", note: null };
   };
-  await waitUntil({ ...peerEvents, poll, mayTimeOut: true, signal: uninterrupted }, session);
+  const timeoutSeconds = peerEvents.timeoutSeconds - offSeconds;
+  await waitUntil({ ...peerEvents, timeoutSeconds, poll, mayTimeOut: true, signal: uninterrupted }, session);
   return guests.filter((guest) => forced.has(guest));
 }
 

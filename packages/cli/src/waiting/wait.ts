@@ -8,6 +8,7 @@ import type { Session } from "../core/session.ts";
 import { whyNotCaughtUp } from "./restarted-agent.ts";
 
 const defaultPeriodMs = 500;
+const shortestPeriodMs = 25;
 /** An agent that is stuck for this long ends itself, and one that has ended is restarted much sooner. */
 const defaultAwayMs = 60_000;
 
@@ -36,6 +37,8 @@ export interface Wait {
   /** Suppresses the notes of `poll`, which prints its own. @default false */
   readonly quiet?: boolean;
   readonly periodMs?: number;
+  /** The operation often ends within a period or two, so the first polls are closer together. @default false */
+  readonly isBrief?: boolean;
   /** The wait ends normally at its timeout, and the caller decides what follows. @default false */
   readonly mayTimeOut?: boolean;
   /** @default SIGINT and SIGTERM */
@@ -58,7 +61,11 @@ export async function waitUntil(wait: Wait, session: Session): Promise<void> {
   const poller = new Poller(wait);
   let { cancel } = wait;
   let [sinceMs, shown] = [performance.now(), ""];
+  const beganMs = sinceMs;
+  // Notes keep the usual period, so that the additional polls of a brief wait print no passing states.
+  let noteInMs = 0;
   for (;;) {
+    const polledMs = performance.now();
     const progress = await poller.next();
     if (progress.done) return;
     const { left, note = left, restartsTimeout, absence } = progress;
@@ -73,15 +80,25 @@ export async function waitUntil(wait: Wait, session: Session): Promise<void> {
       cancel = undefined;
       continue;
     }
-    if (note !== null && note !== shown && (wait.quiet !== true || absence !== undefined)) session.note(note);
-    shown = note ?? shown;
+    if (noteInMs <= 0) {
+      if (note !== null && note !== shown && (wait.quiet !== true || absence !== undefined)) session.note(note);
+      [shown, noteInMs] = [note ?? shown, periodMs];
+    }
     if (signal.aborted) throw new CliError("NOT_DONE_YET", `stopped waiting; ${afterwards}`);
     if (isLate && wait.mayTimeOut) return;
     if (isLate)
       throw new CliError("NOT_DONE_YET", `not done within ${formatDuration(timeoutSeconds)}: ${left}; ${afterwards}`);
+    const delayMs = wait.isBrief ? Math.min(periodMs, briefDelayMs(beganMs, polledMs)) : periodMs;
+    noteInMs -= delayMs;
     // An interrupt ends the delay early.
-    await delay(periodMs, undefined, { signal }).catch(() => {});
+    await delay(delayMs, undefined, { signal }).catch(() => {});
   }
+}
+
+/** Adds at most a quarter to the wait so far, unless the polls are slow, and would keep the agent busy. */
+function briefDelayMs(beganMs: number, polledMs: number): number {
+  const nowMs = performance.now();
+  return Math.max(shortestPeriodMs, (nowMs - beganMs) / 4, 4 * (nowMs - polledMs));
 }
 
 /** Turns the absence of an agent into progress. */

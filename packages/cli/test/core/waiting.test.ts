@@ -97,6 +97,13 @@ it("outlasts a restart of the agent, and prints each change of progress once", a
   expect(notes).toEqual(["one", "Waiting: no agent answers.", "two"]);
 });
 
+it("polls a brief operation long before its period, and prints none of its passing states", async () => {
+  const states = [pending("one"), pending("two"), pending("three"), { done: true } as const];
+  const { notes, ended } = waitThrough(states, { isBrief: true, periodMs: 600_000 });
+  await ended;
+  expect(notes).toEqual(["one"]);
+});
+
 it("reports an agent that stays away as unreachable, and says that the operation continues", async () => {
   const { notes, ended } = waitThrough([pending("one"), gone], { timeoutSeconds: 0.5 });
   await expect(ended).rejects.toBe(gone);
