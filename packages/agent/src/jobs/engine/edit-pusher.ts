@@ -7,6 +7,7 @@ import { signRequested } from "@berth/host-policy/rollout/sign-request";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import type { FleetAccess } from "../../commands/fleet-access.ts";
+import type { RolloutController } from "../../rollout/rollout-controller.ts";
 import type { PushedPolicy } from "../../status/items/job-items.ts";
 import { editInWorker } from "../policy-edits/edit-worker.ts";
 import type { GuestEdit } from "../policy-edits/guest-edit.ts";
@@ -21,11 +22,13 @@ const markOf = ({ id, at }: GuestJob) => `${id}/${at}`;
 export class EditPusher {
   readonly #config: BerthConfig;
   readonly #fleet: FleetAccess;
+  readonly #rollout: Pick<RolloutController, "refresh">;
   #queue: Promise<unknown> = Promise.resolve();
 
-  constructor(config: BerthConfig, fleet: FleetAccess) {
+  constructor(config: BerthConfig, fleet: FleetAccess, rollout: Pick<RolloutController, "refresh">) {
     this.#config = config;
     this.#fleet = fleet;
+    this.#rollout = rollout;
   }
 
   /** Returns the host that signs for this one, or undefined if it has the fleet key. @throws AgentError NOT_AUTHORISED */
@@ -89,6 +92,8 @@ export class EditPusher {
         ? signRequested(stateDir, request, Date.now(), self === origin ? undefined : origin)
         : fleet.signPolicy(request);
     const { number = 0 } = await signing.catch(asPassing);
+    // The controller would otherwise find the new policy only at its next tick.
+    this.#rollout.refresh();
     await this.#until(async () =>
       intactDocument(stateDir, number) === undefined
         ? `${signer} has signed policy ${number}, which has not arrived here`

@@ -10,6 +10,7 @@ import { authoriseCallTo } from "../../operations/check-request.ts";
 import type { FleetDetails } from "../../operations/fleet-details.ts";
 import type { Operations, SnapshotSource } from "../../operations/operations.ts";
 import type { PolicySigning } from "../../operations/policy-signing.ts";
+import type { RolloutController } from "../../rollout/rollout-controller.ts";
 import { guestItems } from "../../status/views/fleet-guests.ts";
 import { claimItems, hostItems } from "../../status/views/fleet-hosts.ts";
 import type { SwitchWatches } from "../../storage/records/switch-watches.ts";
@@ -29,6 +30,7 @@ interface Dependencies extends InspectionDependencies, Pick<HostContext, "networ
   readonly details: FleetDetails;
   readonly switchWatches: Pick<SwitchWatches, "openJobs">;
   readonly policySigning: PolicySigning;
+  readonly rollout: Pick<RolloutController, "refresh">;
 }
 
 export function createJobServices(deps: Dependencies, source: SnapshotSource) {

@@ -15,6 +15,7 @@ import type { FleetAccess } from "../../commands/fleet-access.ts";
 import type { Right } from "../../commands/guest-command.ts";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import type { Caller } from "../../core/rpc.ts";
+import type { RolloutController } from "../../rollout/rollout-controller.ts";
 import type { PushedPolicy } from "../../status/items/job-items.ts";
 import { reachabilityByHost } from "../../status/views/reachability.ts";
 import { EditPusher } from "./edit-pusher.ts";
@@ -27,6 +28,7 @@ interface Dependencies extends Pick<HostContext, "agent" | "config" | "home"> {
   readonly membership: Membership;
   readonly fleet: FleetAccess;
   readonly rpc: Caller<typeof jobCalls>;
+  readonly rollout: Pick<RolloutController, "refresh">;
   readonly jobStore: Pick<JobStore, "learn">;
 }
 
@@ -38,7 +40,7 @@ export class JobSigning implements JobPusher {
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
-    this.#pusher = new EditPusher(deps.config, deps.fleet);
+    this.#pusher = new EditPusher(deps.config, deps.fleet, deps.rollout);
     deps.rpc.register({
       mayPush: (from, { job }) => this.#requireEntitled(from, job).then(() => ({})),
       push: async (from, { job }) => {
