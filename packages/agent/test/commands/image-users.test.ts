@@ -69,3 +69,32 @@ test("a host without a policy promises no image, but one whose policy has errors
   writeFileSync(deps.config.policyPath, "bundle");
   await expect(ask()).rejects.toThrow("its policy cannot be loaded");
 });
+
+test("a host reads several domains at once, and always uses their present definitions", async () => {
+  const directory = testDirectory();
+  const names = Array.from({ length: 10 }, (_, index) => `web${index}`);
+  const files = new Map(names.map((name) => [name, `${directory}/${name}`]));
+  const reads = { now: 0, most: 0 };
+  const domainXml = async ([name = ""]: readonly string[]) => {
+    reads.now += 1;
+    reads.most = Math.max(reads.most, reads.now);
+    await new Promise(setImmediate);
+    reads.now -= 1;
+    const disk = `<disk type='file'><source file='${files.get(name)}'/><target dev='vda'/></disk>`;
+    return { texts: new Map([[name, `<domain><devices>${disk}</devices></domain>`]]), refused: new Map() };
+  };
+  const deps = {
+    home: { self: "h1" },
+    domains: { isReachable: true, byName: files },
+    hypervisors: { hasMemory: () => true, of: () => ({ domainXml }) },
+    records: { guests: [] },
+    backups: { formerGuest: () => undefined, idOf: () => undefined },
+    policy: { inForce: { generation: 1, promises: [], guarded: [] } },
+  };
+  const path = `${directory}/wanted`;
+  const ask = () => localImageUsers(deps as never, "other", [{ path, shared: false, ids: [] }]);
+  expect(await ask()).toEqual([]);
+  files.set("web9", path);
+  expect(await ask()).toEqual([{ path, guest: "web9" }]);
+  expect(reads.most).toBe(4);
+});

@@ -1,20 +1,16 @@
 import { existsSync } from "node:fs";
 import type { GuestId } from "@berth/claims";
-import {
-  childNamed,
-  devicesIn,
-  firmwareLocations,
-  parseXml,
-  readDisk,
-  backingChain as statedChain,
-} from "@berth/domain-xml";
 import { withFollowedPolicy } from "@berth/host-policy/rollout/followed-policy";
 import { fingerprintOf, isSameDisk, sourceAt } from "@berth/records/disks";
 import { AgentError, conditionOf, reasonOf } from "@berth/runtime/agent-error";
 import { backingChain, type DiskSource, diskHost } from "@berth/storage";
 import { writtenPaths } from "../../converge/new-guest-policy.ts";
 import type { KnownImage } from "../../guests/guest-calls.ts";
+import { statedSources } from "./stated-sources.ts";
 import { guestHosts, inspect, refusal, type TaskDependencies } from "./task-context.ts";
+
+/** libvirtd serves five calls of a connection at once, and the agent's other calls must not wait behind these. */
+const domainsPerBatch = 4;
 
 interface Use {
   readonly guest: string;
@@ -95,20 +91,29 @@ export async function localImageUsers(
   });
 }
 
-async function definedUses({ domains, hypervisors }: TaskDependencies): Promise<readonly Use[]> {
+async function definedUses(deps: TaskDependencies): Promise<readonly Use[]> {
+  const { domains, hypervisors } = deps;
   if (!domains.isReachable) throw refusal("its hypervisor does not respond");
+  const guests = [...domains.byName.keys()].filter((name) => hypervisors.hasMemory(name));
   const uses: Use[] = [];
-  for (const guest of [...domains.byName.keys()].filter((name) => hypervisors.hasMemory(name))) {
-    const hypervisor = await hypervisors.of(guest);
-    for (const view of ["active", "inactive"] as const) {
-      const { texts, refused } = await hypervisor.domainXml([guest], view, { fresh: new Set([guest]) });
-      if (refused.size > 0) throw refusal(`the definition of ${guest} cannot be read: ${refused.get(guest)}`);
-      uses.push(...usesIn(guest, texts.get(guest)));
-    }
-    const { histories } = hypervisor;
-    for (const xml of histories?.documents((await histories.read(guest))?.packed ?? "").values() ?? [])
-      uses.push(...usesIn(guest, xml));
+  while (guests.length > 0) {
+    const batch = guests.splice(0, domainsPerBatch);
+    uses.push(...(await Promise.all(batch.map((guest) => domainUses(deps, guest)))).flat());
   }
+  return uses;
+}
+
+async function domainUses({ hypervisors }: TaskDependencies, guest: GuestId): Promise<readonly Use[]> {
+  const hypervisor = await hypervisors.of(guest);
+  const uses: Use[] = [];
+  for (const view of ["active", "inactive"] as const) {
+    const { texts, refused } = await hypervisor.domainXml([guest], view, { fresh: new Set([guest]) });
+    if (refused.size > 0) throw refusal(`the definition of ${guest} cannot be read: ${refused.get(guest)}`);
+    uses.push(...usesIn(guest, texts.get(guest)));
+  }
+  const { histories } = hypervisor;
+  for (const xml of histories?.documents((await histories.read(guest))?.packed ?? "").values() ?? [])
+    uses.push(...usesIn(guest, xml));
   return uses;
 }
 
@@ -166,17 +171,6 @@ async function chainBelow(deps: TaskDependencies, path: string): Promise<readonl
   return chain ?? ((await inspect(deps, [path]))[0]?.status.is === "missing" ? [] : undefined);
 }
 
-/** @param xml of a domain, a snapshot or a checkpoint */
 function usesIn(guest: string, xml = ""): readonly Use[] {
-  const parse = parseXml(xml);
-  if (!parse.ok) return [];
-  const domain = childNamed(parse.root, "domain") ?? parse.root;
-  const images = devicesIn(domain).flatMap((device) =>
-    device.name === "disk" ? [device, ...statedChain(device)] : [],
-  );
-  const sources = [
-    ...images.flatMap((image) => readDisk(image) ?? []),
-    ...firmwareLocations(domain).map(({ path }) => sourceAt(path)),
-  ];
-  return sources.map((source) => ({ guest, source }));
+  return statedSources(xml).map((source) => ({ guest, source }));
 }
