@@ -108,8 +108,11 @@ function hasOwnClock(definition: XmlElement): boolean {
   return ["absolute", "variable"].includes(childAttribute(definition, "clock", "offset") ?? "");
 }
 
-/** Sets the clock of a guest whose memory was restored, unless its definition gives it an independent one. */
-export async function setClock(libvirt: Connection, domain: Domain): Promise<void> {
+/**
+ * Sets the clock of a guest whose memory was restored, unless its definition gives it an independent one.
+ * @param expectsAgent false if that memory has no running guest agent, which is then tried only once
+ */
+export async function setClock(libvirt: Connection, domain: Domain, expectsAgent = true): Promise<void> {
   const definition = rootOf(await libvirt.domains.xml(domain));
   if (hasOwnClock(definition)) return;
   if (agentChannel(definition) === "none") throw new AgentError("OPERATION_FAILED", "it has no guest agent");
@@ -119,7 +122,7 @@ export async function setClock(libvirt: Connection, domain: Domain): Promise<voi
       await agentCommand(libvirt, domain, { execute: "guest-set-time", arguments: { time: Date.now() * 1e6 } });
       return;
     } catch (error) {
-      if (!isWorthRetrying(error) || performance.now() > endMs) throw error;
+      if (!expectsAgent || !isWorthRetrying(error) || performance.now() > endMs) throw error;
     }
   }
 }

@@ -16,6 +16,7 @@ import {
 import type { imageFiles } from "@berth/storage";
 import type { Connection, Domain } from "node-libvirt";
 import { connect } from "./connect.ts";
+import { agentChannel } from "./guest-agent.ts";
 import { GuestBitmaps } from "./guest-bitmaps.ts";
 import { setClock } from "./guest-clocks.ts";
 import { GuestExports } from "./guest-exports.ts";
@@ -134,8 +135,9 @@ export class GuestImages {
     return this.#libvirt.domains.destroy(this.#domain);
   }
 
-  setClock(): Promise<void> {
-    return setClock(this.#libvirt, this.#domain);
+  /** @param notes of the snapshot whose memory the guest has just loaded */
+  setClock(notes: SnapshotNotes | undefined): Promise<void> {
+    return setClock(this.#libvirt, this.#domain, notes?.lacksAgent !== true);
   }
 
   hasSavedMemory(): Promise<boolean> {
@@ -170,7 +172,9 @@ export class GuestImages {
   }
 
   async createInternalSnapshot(name: string): Promise<void> {
-    const xml = writeXml(newElement("domainsnapshot", {}, [newElement("name", {}, [name])]));
+    const lacksAgent = (await this.isActive()) && agentChannel(await this.definition()) === "disconnected";
+    const description = lacksAgent ? [newElement("description", {}, [withNotes("", { lacksAgent })])] : [];
+    const xml = writeXml(newElement("domainsnapshot", {}, [newElement("name", {}, [name]), ...description]));
     await this.#libvirt.snapshots.create(this.#domain, xml, {}, noDeadline);
   }
 

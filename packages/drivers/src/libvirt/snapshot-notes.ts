@@ -1,5 +1,5 @@
 /**
- * What Berth knows about an external snapshot is the last line of its description. libvirt stores that, and state
+ * What Berth knows about a snapshot is the last line of its description. libvirt stores that, and state
  * records of every release since 0.3.0 carry it to the guest's next host.
  */
 
@@ -7,6 +7,8 @@
 export interface SnapshotNotes {
   /** The snapshot's deletion has begun, which writes later data into its images. */
   readonly isMerging?: true;
+  /** The snapshot's memory has no running guest agent, although the guest has a channel for one. */
+  readonly lacksAgent?: true;
   /** When each of the snapshot's images was last written, by its path. */
   readonly modifiedMs?: Readonly<Record<string, number>>;
 }

@@ -71,3 +71,10 @@ test.each([
   const [result] = await Promise.allSettled([setClock(libvirt as unknown as Connection, {} as Domain)]);
   expect(result.status === "fulfilled").toBe(isRepeated);
 });
+
+test("setting a clock does not wait for a guest agent that the snapshot lacks", async () => {
+  const command = vi.fn().mockRejectedValue(new LibvirtError("VIR_ERR_AGENT_UNRESPONSIVE", ""));
+  const libvirt = { domains: { xml: async () => guestXml("disconnected") }, guestAgent: { command } };
+  await expect(setClock(libvirt as unknown as Connection, {} as Domain, false)).rejects.toThrow();
+  expect(command).toHaveBeenCalledOnce();
+});

@@ -128,9 +128,11 @@ export function revertPorts(subject: SnapshotGuest, name: string, stored: Revert
     setClock: () =>
       taskOf(async () => {
         const images = stored.host === deps.home.self ? await subject.activeImages() : undefined;
-        await images?.setClock().catch((error: unknown) => {
+        try {
+          await images?.setClock((await findSnapshot({ deps, images }, name))?.notes);
+        } catch (error) {
           job.warn(`the clock of ${guest} shows the time of the snapshot until you set it: ${reasonOf(error)}`);
-        });
+        }
       }),
   };
 }
