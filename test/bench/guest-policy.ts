@@ -26,11 +26,7 @@ const guestsPerFile = 1_200;
 
 export function guestPolicy(directory: string, guests: number): string {
   if (guests === 0) return fleetPolicy([]);
-  const existing = benchGuests(directory, guests).map((guest) => ({
-    ...guest,
-    type: "test",
-    state: "create" as const,
-  }));
+  const existing = benchGuests(directory, guests);
   if (guests <= guestsPerFile) return importedPolicy({ existing, environmentHost: "any" });
   const bundles = Array.from({ length: Math.ceil(guests / guestsPerFile) }, (_, index) => `part${index}`);
   const inputs = bundles.map((bundle) => {
@@ -57,7 +53,7 @@ export function benchGuests(directory: string, guests: number) {
       .replace(/<source file='[^']*/, `<source file='${image}`)
       .replace("<interface type='bridge'>", "<interface type='user'>")
       .replace(/ *<(?:source bridge|emulator).*\n/g, "");
-    return { name, xml };
+    return { name, type: "test", state: "create", xml } as const;
   });
 }
 

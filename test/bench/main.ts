@@ -10,6 +10,7 @@ import { benchBackupCount, benchBackupMemory } from "./backup-memory.ts";
 import { benchBackups } from "./backups.ts";
 import { benchBaseline } from "./baseline.ts";
 import { benchChecks } from "./checks.ts";
+import { benchCommands } from "./commands.ts";
 import { type Figure, isMet, renderFigures, renderTargets, type Target } from "./figures.ts";
 import { benchFirstWrite } from "./first-write.ts";
 import { type Fleet, type GuestState, startFleet, writePolicy } from "./fleet.ts";
@@ -44,7 +45,7 @@ one machine. Quote the ratios, because absolute times depend on the machine. doc
   --storage NAME       for the case first-write; may be repeated
   --checkout DIR       for the cases baseline and simulated-baseline: the other checkout
   --rows LIST          for the case availability: events such as link-10, or the groups link, switch, peer, host, agent
-                       and adoption, separated by commas
+                       and adoption, separated by commas; for the case commands: its rows, separated by semicolons
   --on-isolated VALUE  for the case availability (default: run_if_pinned)
   --networks N         for the case availability: 1 (the default) or 2
   --no-build           keep the bundle, so that two runs can share it; first run: npx node packages/cli/build/bundle.ts`);
@@ -80,6 +81,7 @@ if (
     "backup-memory",
     "backups",
     "baseline",
+    "commands",
     "converge",
     "definitions",
     "first-write",
@@ -132,6 +134,10 @@ try {
   ];
   if (ofBackups !== undefined) {
     targets.push(...(await ofBackups(size)));
+    process.stdout.write(`${renderTargets(targets)}\n${machine}\n`);
+  }
+  if (values.only === "commands") {
+    targets.push(...(await benchCommands(size, values.rows)));
     process.stdout.write(`${renderTargets(targets)}\n${machine}\n`);
   }
   if (values.only === "baseline") targets.push(...(await benchBaseline(values.checkout, rounds ?? runs)));

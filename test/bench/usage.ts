@@ -2,6 +2,7 @@
 
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { sum } from "./plateau.ts";
 
@@ -74,8 +75,43 @@ export function peakMib(pid: number): number {
   return Number(/^VmHWM:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) / 1024;
 }
 
+/** Measures the CPU time of hosts without that of their guests' own code, such as the firmware of a guest that boots. */
+export class HostCpu {
+  readonly #hosts: readonly Pick<FleetHost, "libvirtd">[];
+  /** The last reading of each virtual CPU's thread. It is kept, because a host still accounts for an ended guest. */
+  readonly #guestSeconds = new Map<string, number>();
+
+  constructor(hosts: readonly Pick<FleetHost, "libvirtd">[]) {
+    this.#hosts = hosts;
+  }
+
+  get seconds(): number {
+    for (const proc of this.#hosts.map(({ libvirtd }) => libvirtd.outsidePath("/proc")))
+      for (const qemu of processesIn(proc).filter(({ name }) => name.startsWith("qemu-system")))
+        for (const { pid, name, ownSeconds } of threadsOf(qemu.pid, proc))
+          if (name.startsWith("CPU ")) this.#guestSeconds.set(`${proc}/${pid}`, ownSeconds);
+    return cpuSecondsOf(this.#hosts) - sum([...this.#guestSeconds.values()]);
+  }
+
+  /** Returns the cores that are used during this time. */
+  async rateOver(ms: number): Promise<number> {
+    const before = this.seconds;
+    await delay(ms);
+    return (1_000 * (this.seconds - before)) / ms;
+  }
+}
+
+function threadsOf(pid: number, proc: string): readonly ProcessTimes[] {
+  try {
+    return processesIn(`${proc}/${pid}/task`);
+  } catch {
+    // The process has just exited.
+    return [];
+  }
+}
+
 /** The CPU time of everything that has run on these hosts, including their guests. */
-export function cpuSecondsOf(hosts: readonly FleetHost[], named = /^/): number {
+export function cpuSecondsOf(hosts: readonly Pick<FleetHost, "libvirtd">[], named = /^/): number {
   const processes = hosts.flatMap(({ libvirtd }) => processesIn(libvirtd.outsidePath("/proc")));
   return sum(processes.map(({ name, ownSeconds, childSeconds }) => (named.test(name) ? ownSeconds + childSeconds : 0)));
 }

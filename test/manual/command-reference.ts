@@ -9,9 +9,11 @@ const commonFrom = 5;
 /** An option shared by at least this many commands is not listed under each of them. */
 const usualFrom = 20;
 
+export function wholeProgram(): Promise<Command> {
+  return buildProgram(new Session({ terminal: processTerminal(), run: async () => 0, wholeProgram }), () => true);
+}
+
 export async function commandReference(): Promise<string> {
-  const wholeProgram = (): Promise<Command> => buildProgram(session, () => true);
-  const session = new Session({ terminal: processTerminal(), run: async () => 0, wholeProgram });
   const program = await wholeProgram();
   const commands = leavesOf(program);
   const rowGroups = Map.groupBy(commands.flatMap(optionRows), (row) => row);
@@ -32,7 +34,7 @@ export async function commandReference(): Promise<string> {
   ].join("\n\n")}\n`;
 }
 
-function leavesOf(command: Command): readonly Command[] {
+export function leavesOf(command: Command): readonly Command[] {
   const visible = command.createHelp().visibleCommands(command);
   const children = command.commands.filter((child) => visible.includes(child) || command.parent === null);
   return children.length === 0 ? [command] : children.flatMap(leavesOf);
@@ -64,7 +66,7 @@ function section(command: Command, { common, usual, firstWith }: Sharing): reado
   ];
 }
 
-function nameOf(command: Command): string {
+export function nameOf(command: Command): string {
   return command.parent?.parent ? `${nameOf(command.parent)} ${command.name()}` : command.name();
 }
 
