@@ -307,12 +307,12 @@ function fleetRows({ others }: RowContext): readonly CommandRow[] {
     { name: "start, all guests", line: `start ${others.join(" ")}`, plain: each("start") },
     { name: "pool delete-volume", line: `pool delete-volume p ${spareVolume} --unknown-owner --yes` },
     { name: "pool add", line: `pool add second dir:${nasPath}/second` },
-    { name: "pool remove", line: "pool remove second --yes" },
+    { name: "pool remove", line: "pool remove second" },
     { name: "config set", line: "config set --fleet shutdown_timeout 1" },
     { name: "config unset", line: "config unset --fleet shutdown_timeout" },
     { name: "backup setup", line: `backup setup ${nasPath}/backup --keep-days 7` },
-    { name: "backup disable", line: "backup disable --yes" },
+    { name: "backup disable", line: "backup disable" },
   ];
 }
 
-export const spareVolume = "berth-spare-vda.qcow2";
+export const spareVolume = "berth-spare-vda-00000000";

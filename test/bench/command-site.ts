@@ -58,7 +58,7 @@ export class CommandSite {
     await site.berth(`stop ${subjects.join(" ")} --yes`);
     // Each disk has a file system with 32 MiB of data, which compresses to three quarters.
     await site.sh(`mkdir second tree; echo timed >tree/note; openssl rand -base64 ${24 << 20} >tree/data
-      mke2fs -q -t ext4 -d tree raw 64M; qemu-img create -q -f qcow2 pool/${spareVolume} ${diskGib}G
+      mke2fs -q -t ext4 -d tree raw 64M; qemu-img create -q -f qcow2 pool/${spareVolume}.qcow2 ${diskGib}G
       for guest in ${subjects.join(" ")} plain; do
         qemu-img convert -f raw -O qcow2 raw $guest-0.qcow2; qemu-img resize -q $guest-0.qcow2 ${diskGib}G
       done; rm -r raw tree`);

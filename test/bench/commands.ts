@@ -34,7 +34,9 @@ export async function benchCommands(size: Size, only: string | undefined): Promi
     commandRows({ guest: "", diskGib: 0, backup: "", others: [] }),
   );
   const worst = [...small.keys()].reduce((one, other) => (growthOf(other) > growthOf(one) ? other : one));
+  const failed = [...small, ...large].flatMap(([name, { cli }]) => (cli === undefined ? name : []));
   return [
+    { what: `rows that failed: ${failed.join("; ") || "none"}`, limit: 0, seen: failed.length, unit: "" },
     { what: `commands without a row: ${missing.join(", ") || "none"}`, limit: 0, seen: missing.length, unit: "" },
     { what: `highest growth of CPU time: ${worst}`, limit: growthMax, seen: growthOf(worst), unit: "x small" },
   ];
@@ -52,7 +54,12 @@ async function measureInput(input: Input, only: string | undefined): Promise<Rea
       const backup = name === "backup delete" ? await site.site.lastBackup(guest) : undefined;
       return commandRows({ ...context, guest, backup: backup?.name ?? "" })[index] as CommandRow;
     };
-    const measured = await measureRow(site, await rowOf("cli"), await rowOf("api"), await rowOf("plain"));
+    const measured = await measureRow(site, await rowOf("cli"), await rowOf("api"), await rowOf("plain")).catch(
+      (error: unknown): RowTimings => {
+        process.stderr.write(`${name} has failed: ${error}\n`);
+        return {};
+      },
+    );
     // The agent verifies each new backup by itself, and meanwhile refuses `berth backup verify`.
     if (name.startsWith("backup create")) await site.untilVerified();
     timings.set(name, measured);
