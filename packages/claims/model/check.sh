@@ -1,7 +1,7 @@
 #!/bin/sh
 # Checks the models with Spin (Debian: apt-get install spin gcc). Usage: ./check.sh [memory in MB, default 6000].
 # Within the bounds below, the protocol holds in every reachable state (up to 64-bit hash collisions), and each
-# weakening is caught with its shortest counterexample. docs/benchmarks.md gives the size of the searches.
+# weakening is caught with its shortest counterexample. test/bench/README.md gives the size of the searches.
 set -eu
 case ${1:-} in -h | --help) exec sed -n '2,/^set /s/^# \{0,1\}//p' "$0" ;; esac
 here=$(cd "$(dirname "$0")" && pwd)

@@ -1,4 +1,4 @@
-/** The simulator's counts are exact, so any change of the work shows here. docs/benchmarks.md has the same figures. */
+/** The simulator's counts are exact, so any change of the work shows here. test/bench/README.md has the same figures. */
 import { expect, test } from "vitest";
 import { adoptionWork, failoverWork } from "../../src/measure/ballots.ts";
 import { measureFailover } from "../../src/measure/failover.ts";
