@@ -96,7 +96,7 @@ export class CommandSite {
     await this.untilSteady();
     let last = Number.POSITIVE_INFINITY;
     const hasLeveled = async () => {
-      const rate = await this.#cpu.fleet.rateOver(3_000);
+      const rate = await this.#rateOf(this.#cpu.fleet, 3_000);
       [this.#idleRate, last] = [Math.min(rate, last), rate];
       return this.#idleRate < rate && rate < 0.4;
     };
@@ -166,9 +166,16 @@ export class CommandSite {
     const wallSeconds = (performance.now() - startMs) / 1_000;
     // The hosts continue after a change, for example to evaluate its policy or to verify its backup.
     if (runs === 1)
-      await until("the hosts are idle", async () => (await cpu.rateOver(250)) < idleRate + 0.15, timeoutMs);
+      await until("the hosts are idle", async () => (await this.#rateOf(cpu, 250)) < idleRate + 0.15, timeoutMs);
     const hostSeconds = cpu.seconds - before - (idleRate * (performance.now() - startMs)) / 1_000;
     return { wallSeconds: wallSeconds / runs, cpuSeconds: (clientSeconds + Math.max(0, hostSeconds)) / runs };
+  }
+
+  /** Returns the cores that are used during a window of this length. */
+  async #rateOf(cpu: HostCpu, windowMs: number): Promise<number> {
+    const [startMs, before] = [performance.now(), cpu.seconds];
+    await this.site.fleet.pass(windowMs);
+    return (1_000 * (cpu.seconds - before)) / (performance.now() - startMs);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

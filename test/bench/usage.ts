@@ -2,7 +2,6 @@
 
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
-import { setTimeout as delay } from "node:timers/promises";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { sum } from "./plateau.ts";
 
@@ -91,13 +90,6 @@ export class HostCpu {
         for (const { pid, name, ownSeconds } of threadsOf(qemu.pid, proc))
           if (name.startsWith("CPU ")) this.#guestSeconds.set(`${proc}/${pid}`, ownSeconds);
     return cpuSecondsOf(this.#hosts) - sum([...this.#guestSeconds.values()]);
-  }
-
-  /** Returns the cores that are used during this time. */
-  async rateOver(ms: number): Promise<number> {
-    const before = this.seconds;
-    await delay(ms);
-    return (1_000 * (this.seconds - before)) / ms;
   }
 }
 
