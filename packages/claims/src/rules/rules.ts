@@ -234,6 +234,8 @@ export const productionRules = Object.freeze({
   listensAtStartMs: (freshMs: number): number => freshMs,
   /** In gossip mode, no host claims a guest that an outage may merely have paused on its owner. */
   sparesPausedCopy: (mayBePaused: boolean): boolean => mayBePaused,
+  /** In gossip mode, a lease can return before the adverts that show a paused copy to be stale. The copy awaits them. */
+  resumeAwaitsAdvertsMs: (updateMs: number): number => updateMs,
   /** A gossip claim without a process yields to any running copy, whatever its rank: it would start a duplicate. */
   claimYieldsTo: (isRunning: boolean): boolean => isRunning,
   /** In gossip mode, a copy that has run yields only to a report that was confirmed after the conflict was seen. */

@@ -1,6 +1,7 @@
 import { grantMs, priorityOf } from "@berth/claims";
 import { productionRules } from "@berth/claims/testing";
-import { type Mutant, scenarioMutant } from "./mutant.ts";
+import { anyHost, directedFleet, withVariedTimings } from "./directed-fleet.ts";
+import { type Mutant, scenarioMutant, withRules } from "./mutant.ts";
 
 const { placement } = productionRules;
 
@@ -36,6 +37,26 @@ export const maintenanceMutants: readonly Mutant[] = [
     "during an outage a host claims a guest in gossip mode, and its owner then destroys the paused copy",
     { sparesPausedCopy: () => false },
     "gossip-mode-outage",
+  ),
+  withRules(
+    {
+      name: "resumes-before-adverts",
+      weakens: "in gossip mode a paused copy resumes with the lease, although another host has run the guest meanwhile",
+      seeds: 0,
+      // The oracle judges the writes only in quorum mode, so the guest returns to that and pauses once more.
+      directed: withVariedTimings({
+        ...directedFleet([
+          anyHost,
+          { atMs: 20_000, kind: "partition", side: [0], forMs: 30_000 },
+          { atMs: 35_000, kind: "mode", guest: 0, mode: "gossip" },
+          { atMs: 38_000, kind: "class", guest: 0, hosts: [0] },
+          { atMs: 60_000, kind: "mode", guest: 0, mode: "quorum" },
+          { atMs: 80_000, kind: "partition", side: [0], forMs: 6_000 },
+        ]),
+        timing: "adversarial",
+      }),
+    },
+    { resumeAwaitsAdvertsMs: () => 0 },
   ),
   scenarioMutant(
     "yields-unconfirmed",

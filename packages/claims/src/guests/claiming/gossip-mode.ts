@@ -71,6 +71,12 @@ export function evaluateGossipMode(context: ControllerContext, g: GuestState, pr
     context.wakeGuest(g, now.bootMs + pollMs);
     return;
   }
+  const resumeMs = earliestResumeMs(context, g, promise, now);
+  if (now.bootMs < resumeMs) {
+    setPhase(g, "claiming", "paused until the other hosts have reported whether they ran it meanwhile");
+    context.wakeGuest(g, resumeMs);
+    return;
+  }
   if (g.claim.is === "adopting" && now.bootMs < g.claim.untilMs) {
     context.wakeGuest(g, g.claim.untilMs);
     return;
@@ -205,6 +211,13 @@ function isSuperseded(context: ControllerContext, g: GuestState): boolean {
   const owned = ownedClaim(g);
   if (owned === undefined || g.observed?.state !== "paused" || !g.hasRun || g.known === undefined) return false;
   return g.known.epoch > owned.epoch && g.known.owner !== context.self;
+}
+
+/** {@link isSuperseded} needs the adverts that a host has missed while it had no lease. */
+function earliestResumeMs(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): number {
+  const wasPaused = g.observed?.state === "paused" && g.hasRun && promise.onIsolated.kind !== "run";
+  if (!wasPaused || !context.holder.isLeased(now)) return 0;
+  return context.startupBarrier.lastLeaseMs + context.rules.resumeAwaitsAdvertsMs(updateMs);
 }
 
 /**
