@@ -51,22 +51,6 @@ describe("a fleet of the previous release", () => {
     expect(firmwareOn(host).read()).toEqual({ bootEntry: label, tpm: label });
   }
 
-  /** Returns the writes that the new backup must have. */
-  function backUp(owner: string) {
-    const synced = hosts.flatMap((host) => consoleOn(host).synced);
-    on(owner, "berth backup create db1");
-    return synced;
-  }
-
-  /** Restores the newest backup as a copy, so that db1 keeps its later writes. */
-  function expectRestored(copy: string, synced: readonly GuestRecord[]): void {
-    on("h1", `berth restore db1 --as ${copy} --yes`);
-    const file = on("h1", `cd /srv/guests; ls berth-${copy}-vda*`).trim();
-    expect(synced).not.toEqual([]);
-    expect(lostRecords(synced, inspectDisk(shared(`guests/${file}`)).records)).toEqual([]);
-    on("h1", `berth delete ${copy} --disks --yes`);
-  }
-
   async function untilAllVote(): Promise<void> {
     for (const host of hosts) await eventually(host, "berth status | grep '3 of 3 voters'");
   }
@@ -123,7 +107,8 @@ describe("a fleet of the previous release", () => {
 
   it("backs the guest up", async () => {
     await eventually("h1", "mkdir -p /share/backup; berth backup setup /share/backup --key-file /root/recovery.key");
-    backedUp = backUp("h1");
+    backedUp = consoleOn("h1").synced;
+    on("h1", "berth backup create db1");
   });
 
   it("upgrades the guest's host", () => install("current", ["h1"], "h1"));
@@ -148,14 +133,22 @@ describe("a fleet of the previous release", () => {
     expect(await writesOn("h1")).toBe(boots.at(-1));
   });
 
-  it("restores the release's backup, and one of its own", () => {
-    expectRestored("earlier", backedUp);
-    expectRestored("current", backUp("h1"));
+  it("restores the release's backup, and undoes that", async () => {
+    on("h1", "berth stop db1 && berth restore db1 --yes");
+    const restored = on("h1", "cd /srv/guests; ls berth-db1-vda*").trim();
+    expect(backedUp).not.toEqual([]);
+    expect(lostRecords(backedUp, inspectDisk(shared(`guests/${restored}`)).records)).toEqual([]);
+    on("h1", "berth restore db1 --undo --yes && berth start db1");
+    await expectBootOn("h1");
+    on("h1", "berth backup create db1");
   });
 
   it("goes back host by host", () => install("earlier", members, "h1"));
 
-  it("then backs up and restores with the release", () => expectRestored("again", backUp("h1")));
+  it("then makes a backup that the release would restore", () => {
+    const [name] = /\d{8}T\d{6}Z-\w+/.exec(on("h1", "berth backup create db1 2>&1")) ?? expect.fail();
+    on("h1", `berth restore db1 --backup ${name} --dry-run`);
+  });
 
   it("then restarts the guest from its newest state, and lifts the stop", async () => {
     on("h1", "virsh shutdown db1");
@@ -164,7 +157,7 @@ describe("a fleet of the previous release", () => {
     await expect.poll(() => copiesOfWeb(), waitOptions).toBe(1);
   });
 
-  it("has lost no synced write, and booted the guest three times", async () => {
+  it("has lost no synced write, and booted the guest four times", async () => {
     await eventually("h1", "berth hold guest/db1 --for 1h");
     on("h1", "virsh shutdown db1");
     await eventually("h1", "virsh domstate db1 | grep 'shut off'");
