@@ -52,6 +52,7 @@ async function creatingJobs(directory: string): Promise<readonly string[]> {
   return jobs.flatMap((job) => (job?.steps.some(({ kind }) => creatingSteps.includes(kind)) ? job.id.slice(0, 8) : []));
 }
 
+/** Returns each value once, because the definitions in a large policy repeat most of theirs. */
 function quotedValues(text: string): readonly string[] {
-  return text.split(/\\?["']/);
+  return [...new Set(text.split(/\\?["']/))];
 }
