@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { functionDoc } from "../../src/functions/function-docs.ts";
@@ -30,11 +29,15 @@ function byReason(title: string, absent: readonly (readonly [name: string, reaso
 function variableSections(): string {
   const entries = [...systemVariableTable].sort(([left], [right]) => (left < right ? -1 : 1));
   return [
+    "# Host variables",
+    "",
+    "Policy reads them as `$(sys.fqhost)`, or with a key as `$(sys.ipv4[eth0])`. `npm run reference` generates this page.",
+    "",
     "| variable | type | value |",
     "|---|---|---|",
     ...entries.flatMap(([name, row]) => ("absent" in row ? [] : [`| \`${name}\` | ${row.type} | ${row.doc} |`])),
     "",
-    "### Undefined variables",
+    "## Undefined variables",
     "",
     ...byReason(
       "variables",
@@ -52,7 +55,7 @@ function signature([name, { parameters, optional = 0, variadic }]: [string, Poli
 
 const results: Readonly<Record<string, string>> = { class: "class", any: "any", range: "range" };
 
-test("the manual's page of functions matches the tables in the code", async () => {
+test("the manual's function and host variable pages match the tables in the code", async () => {
   const groups = Object.entries(functionGroups).map(([subject, family]) => {
     const entries = Object.entries(family).sort(([left], [right]) => (left < right ? -1 : 1));
     const absent = entries.flatMap(([name, row]) => (row.absent === undefined ? [] : [[name, row.absent] as const]));
@@ -66,11 +69,5 @@ test("the manual's page of functions matches the tables in the code", async () =
     return [`## ${subject.charAt(0).toUpperCase()}${subject.slice(1)}`, "", ...table, ""].join("\n");
   });
   await expect([opening, ...groups].join("\n")).toMatchFileSnapshot(page("functions"));
-});
-
-test("the host variables in the policy reference match the table in the code", async () => {
-  const written = /(?<=<!-- variables: [^\n]* -->\n).*(?=<!-- end of variables -->)/s;
-  const text = readFileSync(page("policy"), "utf8");
-  expect(text).toMatch(written);
-  await expect(text.replace(written, variableSections)).toMatchFileSnapshot(page("policy"));
+  await expect(variableSections()).toMatchFileSnapshot(page("variables"));
 });
