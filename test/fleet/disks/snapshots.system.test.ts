@@ -65,6 +65,21 @@ test("a guest stays on its overlay through changes of its hardware, and its poli
   expect(findings?.map(({ code }) => code)).not.toContain("POLICY_DRIFTED");
 });
 
+test("a detached disk returns only with the overlay of its snapshot, by command and by policy", async () => {
+  const [base, overlay] = [`${nasPath}/db2.raw`, `${nasPath}/db-vdb.kept.qcow2`];
+  const disks = () => sh("virsh domblklist db");
+  for (const line of ["snapshot create db kept", "stop db"]) await run(line);
+  expect(await run("detach db --disk vdb")).toContain(`whose image ${overlay} is kept`);
+  await run("start db");
+  expect(await run(`attach db --disk ${base}`, 6)).toContain(`lacks the later writes in its overlay ${overlay}`);
+  await run("policy rollback --yes --wait");
+  await expect.poll(() => run("get promises db -o json"), soon).toContain("lacks the later writes");
+  expect(await disks()).not.toContain(base);
+  await run("policy rollback --yes --wait");
+  await run(`attach db --disk ${overlay}`);
+  expect(await disks()).toContain(overlay);
+});
+
 test("a snapshot without memory has a clean file system, and the guest is thawed", async () => {
   await expect.poll(freezeStatus, { ...soon, timeout: 180_000 }).toBe("thawed");
   const script = "mkdir /proc /mnt; mount -t proc proc /proc; mount -t ext4 /dev/vda /mnt && echo cached > /mnt/note";

@@ -141,3 +141,8 @@ test("one disk moves to a pool, and the other stays", async () => {
   expect(await site.images("db")).toEqual([`${nasPath}/db-0.qcow2`, expect.stringContaining(`${nasPath}/pool/`)]);
   expect(await site.blocksOf("db")).toEqual(["1 0 0", "1 2 0"]);
 });
+
+test("an import of all guests names those that it leaves on other hosts", async () => {
+  await site.startOutside("mail", "");
+  await expect.poll(() => site.refusal("import --all --push"), soon).toContain("Import these by name: mail on h2.");
+});

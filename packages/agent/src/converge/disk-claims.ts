@@ -5,6 +5,7 @@ import type { DiskRequest, DiskResponse, GuestId, GuestView } from "@berth/claim
 import { type GuestDisk, volumeNameIn, writeInline } from "@berth/domain-xml";
 import { effectiveDefinition } from "@berth/host-policy/effective-definition";
 import { definedDisks, isAttached, isDefined, isReleased, type WantedDisk } from "@berth/records/disk-users";
+import type { StartCheck } from "@berth/records/start/start-check";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { Pool } from "@berth/runtime/config/pool";
 import { mapInSlices } from "@berth/runtime/process/time-slices";
@@ -12,6 +13,7 @@ import { classifyDisk, type DiskSource, diskHost, inspectDisks } from "@berth/st
 import type { Volumes } from "@berth/storage/volumes";
 import type { HostContext } from "../core/host-context.ts";
 import type { ProtocolLoop } from "../core/protocol-loop.ts";
+import { promiseOf } from "../core/tasks.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import type { DiskAccess } from "../storage/disk-access.ts";
 import type { StateRecordStore } from "../storage/records/state-record-store.ts";
@@ -24,6 +26,7 @@ export interface DiskClaimsDependencies extends Pick<HostContext, "config" | "po
   readonly protocol: Pick<ProtocolLoop, "handle">;
   readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory">;
   readonly records: Pick<StateRecordStore, "get" | "guests">;
+  readonly startCheck: Pick<StartCheck, "addedDiskObstacle">;
   readonly recorder: Pick<StateRecorder, "request">;
   readonly diskAccess: Pick<DiskAccess, "holderOf" | "use">;
   readonly pools: {
@@ -46,8 +49,10 @@ export class DiskClaims {
 
   /** Claims a disk that is already in a running guest's definition. Returns why it must not be attached yet. */
   async beforeAttach(guest: GuestId, disk: GuestDisk): Promise<string | undefined> {
-    const { hypervisors, recorder, records } = this.#deps;
+    const { hypervisors, recorder, records, startCheck } = this.#deps;
     if (!hypervisors.hasMemory(guest)) return undefined;
+    const outdated = await promiseOf(startCheck.addedDiskObstacle(guest, disk));
+    if (outdated !== undefined) return outdated;
     const wanted = await this.#inspect(disk);
     // Without this record, another host would take the disk for one that the guest has released.
     recorder.request(guest);

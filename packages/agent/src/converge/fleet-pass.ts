@@ -30,7 +30,10 @@ import { changeEvent } from "./reverts.ts";
 interface Dependencies extends Pick<HostContext, "domains" | "eventLog">, DiskClaimsDependencies {
   readonly ownership: Pick<HostContext["ownership"], "view" | "guest" | "owns">;
   readonly hypervisors: DiskClaimsDependencies["hypervisors"] & { readonly connections: HypervisorConnections };
-  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "awaitsRestore" | "isSuccessor" | "identified">;
+  readonly startCheck: Pick<
+    StartCheck,
+    "addedDiskObstacle" | "recordOf" | "waiver" | "awaitsRestore" | "isSuccessor" | "identified"
+  >;
   /** Converges managed guests, which run in a cloud and not on a host. */
   readonly managed: Pick<ManagedPass, "run">;
 }

@@ -68,7 +68,7 @@ it.each(["start", "stop"] as const)("may %s a guest that a person has stopped, b
     const base = fakeAgent().snapshot();
     const claims = { ...base.claims, stops: [{ guest: "web1", serial: 1, by, isConfirmed: true }] };
     const context = { granted: "operator", agent: fakeAgent(() => ({ ...base, claims })) };
-    requireAllowed(context as never, { kind, guest: "web1" });
+    requireAllowed(context as never, { kind, guest: "web1", operator: "bob" });
   };
   expect(attempt("ann")).not.toThrow();
   expect(attempt("job 1234abcd of root")).toThrow("web1 is stopped by job 1234abcd");

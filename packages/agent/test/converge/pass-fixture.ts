@@ -8,6 +8,7 @@ import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import { loadPolicy } from "@berth/host-policy/policy-load";
 import type { Observation } from "@berth/model";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
+import { expect } from "vitest";
 import { type StepInit, stepOf } from "../../../../test/support/drivers/contract-host.ts";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { FleetPass } from "../../src/converge/fleet-pass.ts";
@@ -62,6 +63,7 @@ export class PassFixture {
       domains: new DomainState(),
       ownership: { view, owns: () => this.owned, guest: () => undefined },
       startCheck: {
+        addedDiskObstacle: () => expect.fail("these guests have no memory, so no disk is checked"),
         recordOf: () => undefined,
         waiver: () => undefined,
         awaitsRestore: () => false,

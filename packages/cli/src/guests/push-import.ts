@@ -8,6 +8,7 @@ import { refusePromised } from "@berth/agent/jobs/policy-edits/guest-conflicts";
 import type { GuestItem } from "@berth/agent/status/items/status-items";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
+import { abbreviateList } from "../core/confirm.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
 import type { Session } from "../core/session.ts";
 import { catchUp, findSigner, firstEditNote, type SignOptions, sign } from "../policy/sign.ts";
@@ -30,7 +31,7 @@ const isNetwork = ({ type }: Existing) => type.endsWith("_net");
 
 export async function pushImport(typed: readonly string[], options: Options, session: Session): Promise<void> {
   if (options.host !== undefined) requireHostClass(options.host);
-  const names = options.all ? await unpromisedHere(await connect(options, session)) : [...new Set(typed)];
+  const names = options.all ? await unpromisedHere(await connect(options, session), session) : [...new Set(typed)];
   if (names.length === 0)
     throw new CliError("USAGE", "no guest was specified", { remedy: "Name some, or give --all." });
   const fleet = fleetAccess(await connect(options, session));
@@ -112,11 +113,15 @@ async function awaitClaims(names: readonly string[], client: AgentClient, sessio
     );
 }
 
-async function unpromisedHere(client: AgentClient): Promise<readonly string[]> {
+async function unpromisedHere(client: AgentClient, session: Session): Promise<readonly string[]> {
   const { items, asSeenBy } = await client.list("guests");
-  const guests = items.filter(
-    (each) => each.host === asSeenBy && !each.protected && ["running", "paused"].includes(each.state),
+  const unpromised = items.filter((each) => !each.protected && ["running", "paused"].includes(each.state));
+  const { guests = [], others = [] } = Object.groupBy(unpromised, ({ host }) =>
+    host === asSeenBy ? "guests" : "others",
   );
+  const named = abbreviateList(others.map(({ name, host }) => `${name} on ${host}`));
+  if (others.length > 0)
+    session.note(`warning: --all takes only the guests of ${asSeenBy}. Import these by name: ${named}.`, "yellow");
   if (guests.length === 0) throw new CliError("NOT_FOUND", `every guest that runs on ${asSeenBy} is promised already`);
   return guests.map(({ name }) => name);
 }

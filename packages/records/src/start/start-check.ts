@@ -26,7 +26,7 @@ import { all, attempt, type Task, unwrap } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { type BaseObstacle, baseObstacles, withUnrecordedChains } from "./base-check.ts";
 import { baseOfAnother, type DependentPorts } from "./base-of-another.ts";
-import { type ChainPorts, checkChain, isAboveRecord, isBarrier, type Overlay } from "./chain-check.ts";
+import { type ChainPorts, checkAddedDisk, checkChain, isAboveRecord, isBarrier, type Overlay } from "./chain-check.ts";
 import { type CopyObstacle, copyObstacle } from "./copy-check.ts";
 import { dataFault, dataObstacle, type StartFacts } from "./data-check.ts";
 import { type DiskMoves, diskMoves } from "./disk-moves.ts";
@@ -429,6 +429,11 @@ export class StartCheck {
     if (obstacle === undefined) this.#refused.delete(guest);
     else this.#refused.set(guest, { xml, recorded: record?.xml, stated: ports.statedXml(guest), untilMs });
     return { obstacle: obstacle?.why ?? (yield* baseOfAnother(ports, guest, xml)) };
+  }
+
+  /** Says why the guest must not get a further disk. */
+  addedDiskObstacle(guest: GuestId, source: WrittenDisk["source"]): Task<string | undefined> {
+    return checkAddedDisk(this.#ports, this.recordOf(guest), source);
   }
 
   /**

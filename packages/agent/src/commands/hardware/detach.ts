@@ -55,7 +55,7 @@ function candidates(name: string, kind: Kind, known: KnownDevices): readonly Can
         text:
           kind === "cdrom"
             ? `The drive ${key} of ${name} is emptied`
-            : `${name} loses its disk ${key}, whose image ${source} is kept`,
+            : `${name} loses its disk ${key}, whose image ${known.images.get(key) ?? source} is kept`,
         wanted: { target: key, present: false },
       }));
   return known.nics

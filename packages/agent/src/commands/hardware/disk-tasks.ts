@@ -2,7 +2,9 @@ import { dirname } from "node:path";
 import { leftDisks } from "@berth/domain-xml";
 import { isSharedPath } from "@berth/host-policy/shared-path";
 import { formatBytes } from "@berth/model";
+import { sourceAt } from "@berth/records/disks";
 import { imageFiles } from "@berth/storage";
+import { promiseOf } from "../../core/tasks.ts";
 import { fleetImageUsers } from "../shared/image-users.ts";
 import { planCreation } from "../shared/job-files.ts";
 import { type DiskGuest, freePath, type PlannedTask, refusal, type TaskOf } from "../shared/task-context.ts";
@@ -32,6 +34,8 @@ export async function useDisk({ deps, guest, next }: DiskGuest, { path }: TaskOf
   const isBase = deps.records.get(guest)?.disks.some(({ backing }) => backing.includes(path));
   const user = isBase ? guest : (await fleetImageUsers(deps, guest, [path])).get(path);
   if (user !== undefined) throw refusal(`${user} uses ${path}, and writes to it would corrupt its data`);
+  const outdated = await promiseOf(deps.startCheck.addedDiskObstacle(guest, sourceAt(path)));
+  if (outdated !== undefined) throw refusal(outdated);
   if (path.endsWith(".qcow2")) await imageFiles.backingFiles(path);
   const formerTargets = leftDisks(next).flatMap(({ target, source }) => (source === path ? target : []));
   return { sentences: [], paths: [path], formerTargets, run: async () => {} };

@@ -10,6 +10,8 @@ export interface KnownDevices extends Pick<Hardware, "disks" | "nics"> {
   readonly unreleased: ReadonlySet<string>;
   /** The disks and interfaces that a guest which is off still has, although its promise no longer states them. */
   readonly dropped: ReadonlySet<string>;
+  /** The image of each disk that the guest has now, by target. Policy may name the base of a snapshot instead. */
+  readonly images: ReadonlyMap<string, string | null>;
   /** By target, as far as the guest's host knows them. */
   readonly sizes: ReadonlyMap<string, number | undefined>;
   /** By MAC address, as policy states them. */
@@ -36,6 +38,7 @@ export async function knownDevices(guest: RemoteGuest): Promise<KnownDevices> {
   const staying = [...keysInUse(stated), ...implied];
   return {
     dropped: new Set(now.active ? [] : keysInUse(now).filter((key) => !staying.includes(key))),
+    images: new Map(now.disks.map(({ target, source }) => [target, source])),
     sizes: new Map(now.disks.map(({ target, size_bytes: bytes }) => [target, bytes])),
     vlans: new Map(vlans),
     running: now.active ? now : undefined,

@@ -35,7 +35,7 @@ export interface TaskDependencies
   readonly hypervisors: Pick<HostHypervisors, "of" | "uriOf" | "hasMemory" | "connections">;
   readonly records: Pick<StateRecordStore, "get" | "guests" | "withFirmwareAt">;
   readonly startCheck: IdentityCheck &
-    Pick<StartCheck, "baseObstacles" | "dataObstacles" | "incompleteCopy" | "reverting">;
+    Pick<StartCheck, "addedDiskObstacle" | "baseObstacles" | "dataObstacles" | "incompleteCopy" | "reverting">;
   readonly recorder: Pick<StateRecorder, "machine" | "aboutToCommit" | "endStop">;
   readonly preparer: Pick<StartPreparer, "redefine">;
   readonly backups: BackupStore;
