@@ -20,8 +20,8 @@ export function shellOf(host: () => FleetHost) {
     expect(code, `berth ${line}: ${stdout}${stderr}`).toBe(exitCode);
     return stdout + stderr;
   };
-  const qemuIo = (guest: string, command: string) =>
-    `virsh qemu-monitor-command ${guest} --hmp 'qemu-io -d /machine/peripheral/virtio-disk0/virtio-backend "${command}"'`;
+  const qemuIo = (guest: string, disk: number, command: string) =>
+    `virsh qemu-monitor-command ${guest} --hmp 'qemu-io -d /machine/peripheral/virtio-disk${disk}/virtio-backend "${command}"'`;
   /** Returns the distinct 4-byte words of an image in order, as one byte each: `01 00` is ones followed by zeros. */
   const contentsOf = (image: string) =>
     sh(
@@ -34,8 +34,8 @@ export function shellOf(host: () => FleetHost) {
     contentsOf,
     contents: async (guest: string) => contentsOf(await imageOf(guest)),
     /** Fills a range, given as offset and length, through the guest's QEMU. */
-    write: (guest: string, byte: number, range = "0 1M") =>
-      sh(`${qemuIo(guest, `write -P ${byte} ${range}`)}; ${qemuIo(guest, "flush")}`),
+    write: (guest: string, byte: number, range = "0 1M", disk = 0) =>
+      sh(`${qemuIo(guest, disk, `write -P ${byte} ${range}`)}; ${qemuIo(guest, disk, "flush")}`),
     /** Changes when the guest is restarted. */
     pidOf: (guest: string) => sh(`cat /run/libvirt/qemu/${guest}.pid`),
     async runs(guest: string) {

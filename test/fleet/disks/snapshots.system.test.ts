@@ -68,7 +68,9 @@ test("a guest stays on its overlay through changes of its hardware, and its poli
 test("a detached disk returns only with the overlay of its snapshot, by command and by policy", async () => {
   const [base, overlay] = [`${nasPath}/db2.raw`, `${nasPath}/db-vdb.kept.qcow2`];
   const disks = () => sh("virsh domblklist db");
-  for (const line of ["snapshot create db kept", "stop db"]) await run(line);
+  await run("snapshot create db kept");
+  await write("db", 7, "0 1M", 1);
+  await run("stop db");
   expect(await run("detach db --disk vdb")).toContain(`whose image ${overlay} is kept`);
   await run("start db");
   expect(await run(`attach db --disk ${base}`, 6)).toContain(`lacks the later writes in its overlay ${overlay}`);
