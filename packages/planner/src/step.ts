@@ -6,7 +6,7 @@
  * Steps are idempotent: a step whose result already holds succeeds and changes nothing. An interrupted convergence run
  * is therefore completed by the next one, and a guest that has stopped by itself causes no failure.
  */
-import { type GuestDisk, type NetworkSection, parseXml, readDisk } from "@berth/domain-xml";
+import { type GuestDisk, isWritableDisk, type NetworkSection, parseXml, readDisk } from "@berth/domain-xml";
 
 /**
  * How disruptive a step is, as shown to the user:
@@ -135,11 +135,12 @@ export type VolumeStep = StepBase & {
 
 export type Step = DomainStep | NetworkStep | VolumeStep | GrowthStep;
 
-/** Returns the disk that a step gives to a running guest, unless it is shareable or read-only. */
+/** Returns the disk that a step gives to a running guest, unless it is read-only. */
 export function pluggedDisk(step: Step): GuestDisk | undefined {
   const parse = step.kind === "change-device" && step.how !== "detach" ? parseXml(step.xml) : undefined;
-  const disk = parse?.ok === true && parse.root.name === "disk" ? readDisk(parse.root) : undefined;
-  return disk?.exclusive === true ? disk : undefined;
+  return parse?.ok === true && parse.root.name === "disk" && isWritableDisk(parse.root)
+    ? readDisk(parse.root)
+    : undefined;
 }
 
 /** Whether the step needs the guest's cooperation, so that it takes effect later, if at all. */

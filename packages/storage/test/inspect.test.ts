@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { copyFileSync, renameSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, renameSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
@@ -82,6 +82,9 @@ it("finds the overlays that were written after their backing image, by absolute 
   image("relative", "base", 200);
   const found = await newerOverlays(at("base"), diskHost(), new Set());
   expect(found?.toSorted()).toEqual([at("absolute"), at("relative")]);
+  mkdirSync(at("links"));
+  symlinkSync(at("base"), at("links/base"));
+  expect((await newerOverlays(at("links/base"), diskHost(), new Set()))?.toSorted()).toEqual(found?.toSorted());
 });
 
 it("passes a probe's words and output unchanged, and takes no failed start or signal for an answer", async () => {

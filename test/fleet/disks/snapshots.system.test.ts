@@ -73,13 +73,30 @@ test("a detached disk returns only with the overlay of its snapshot, by command 
   await run("stop db");
   expect(await run("detach db --disk vdb")).toContain(`whose image ${overlay} is kept`);
   await run("start db");
-  expect(await run(`attach db --disk ${base}`, 6)).toContain(`lacks the later writes in its overlay ${overlay}`);
+  expect(await run(`attach db --disk ${base}`, 6)).toContain(`lacks the later writes in the overlay ${overlay}`);
   await run("policy rollback --yes --wait");
   await expect.poll(() => run("get promises db -o json"), soon).toContain("lacks the later writes");
   expect(await disks()).not.toContain(base);
   await run("policy rollback --yes --wait");
   await run(`attach db --disk ${overlay}`);
   expect(await disks()).toContain(overlay);
+});
+
+test.each([
+  ["an incomplete copy", "cut.qcow2", "qcow2", "is incomplete"],
+  ["the backing image of a stopped guest", "template.raw", "raw", "is a backing image of web"],
+])("a pushed policy gives a running guest no disk that is %s", async (_, file, format, why) => {
+  await run("stop web");
+  const disk = `<disk type='file'><driver type='${format}'/><source file='${nasPath}/${file}'/><target dev='vdc'/></disk>`;
+  await sh("head -c 2M /dev/urandom > data; qemu-img convert -O qcow2 data cut.qcow2; truncate -s 1M cut.qcow2");
+  await sh("rm -rf /run/site");
+  await run("policy pull /run/site");
+  await sh(`sed -i "/<name>db</,/<.devices>/ s|</devices>|${disk}&|" /run/site/*.cf`);
+  await run("policy push /run/site --wait --yes");
+  await expect.poll(() => run("get promises db -o json"), soon).toContain(why);
+  expect(await sh("virsh domblklist db")).not.toContain(file);
+  await run("policy rollback --yes --wait");
+  await run("start web");
 });
 
 test("a snapshot without memory has a clean file system, and the guest is thawed", async () => {

@@ -47,12 +47,16 @@ export class DiskClaims {
     this.#deps = dependencies;
   }
 
-  /** Claims a disk that is already in a running guest's definition. Returns why it must not be attached yet. */
-  async beforeAttach(guest: GuestId, disk: GuestDisk): Promise<string | undefined> {
+  /** Checks and claims a disk that is in a running guest's definition. Returns why it must not be attached yet. */
+  async beforeAttach(guest: GuestId, disk: GuestDisk, xml: string): Promise<string | undefined> {
     const { hypervisors, recorder, records, startCheck } = this.#deps;
     if (!hypervisors.hasMemory(guest)) return undefined;
-    const outdated = await promiseOf(startCheck.addedDiskObstacle(guest, disk));
-    if (outdated !== undefined) return outdated;
+    const unfit = await promiseOf(startCheck.addedDiskObstacle(guest, xml));
+    if (unfit !== undefined)
+      return unfit.isUnknown
+        ? unfit.why
+        : `${unfit.why}; remove that disk from the policy, or the guest cannot start again`;
+    if (!disk.exclusive) return undefined;
     const wanted = await this.#inspect(disk);
     // Without this record, another host would take the disk for one that the guest has released.
     recorder.request(guest);

@@ -242,7 +242,7 @@ export class FleetPass {
         pollOptions: { skipMonitor: true },
         ownership: (promises) => new Map(promises.filter(isGuest).map(({ name }) => [name, ownership(name)])),
         restrict,
-        diskObstacle: (guest, disk) => this.#diskClaims.beforeAttach(guest, disk),
+        diskObstacle: (guest, disk, xml) => this.#diskClaims.beforeAttach(guest, disk, xml),
         resolveVolume: this.#deps.policy.resolveVolume,
       },
     );

@@ -163,7 +163,7 @@ export class Pass {
           ...(this.#init.signal !== undefined && { signal: this.#init.signal }),
           ...(this.#init.mayBegin !== undefined && { mayBegin: this.#init.mayBegin }),
           definitions: found.guest,
-          diskObstacle: (guest, disk) => this.#diskObstacle(hypervisor, guest, disk),
+          diskObstacle: (guest, disk, xml) => this.#diskObstacle(hypervisor, guest, disk, xml),
           onStep: (name, step, report) => this.#init.onEvent({ kind: "step", name, step, ...(report && { report }) }),
         })
       : new Map<PromisePlan, ItemResult>();
@@ -195,13 +195,19 @@ export class Pass {
     });
   }
 
-  async #diskObstacle(hypervisor: Hypervisor, guest: string, disk: GuestDisk): Promise<string | undefined> {
+  async #diskObstacle(
+    hypervisor: Hypervisor,
+    guest: string,
+    disk: GuestDisk,
+    xml: string,
+  ): Promise<string | undefined> {
+    if (!disk.exclusive) return this.#init.diskObstacle?.(guest, disk, xml);
     const { isOwn, obstacle } = await localUse(
       hypervisor,
       guest,
       matchesDisk(disk, diskHost(this.#init.resolveVolume)),
     );
-    return isOwn ? undefined : (obstacle ?? this.#init.diskObstacle?.(guest, disk));
+    return isOwn ? undefined : (obstacle ?? this.#init.diskObstacle?.(guest, disk, xml));
   }
 
   async #plan(hypervisor: Hypervisor, { promises, ownership, observation, settings }: PlanSubject) {

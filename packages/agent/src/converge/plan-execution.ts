@@ -29,7 +29,7 @@ export interface ExecutionInit {
   /** Called immediately before a change, if the driver can identify that point. An exception fails the step. */
   readonly mayBegin?: (step: Step) => void;
   /** Returns why a running guest must not get a disk yet. */
-  readonly diskObstacle?: (guest: string, disk: GuestDisk) => Promise<string | undefined>;
+  readonly diskObstacle?: (guest: string, disk: GuestDisk, xml: string) => Promise<string | undefined>;
   readonly onStep?: (name: string, step: Step, report: StepReport | undefined) => void;
 }
 
@@ -98,7 +98,9 @@ async function performItem(
       continue;
     }
     const obstacle =
-      disk && (await init.diskObstacle?.(item.promise.name, disk).catch((error) => failureOf(error).message));
+      disk && "xml" in step
+        ? await init.diskObstacle?.(item.promise.name, disk, step.xml).catch((error) => failureOf(error).message)
+        : undefined;
     if (disk !== undefined && obstacle !== undefined) {
       withhold();
       waiting.push({ what: `attach ${disk.place}`, why: obstacle, tag: awaitedDiskTag });

@@ -53,7 +53,7 @@ async function perform(items: readonly PromisePlan[], signal?: AbortSignal, onLi
   return { log, results };
 }
 
-test("a disk is checked after the other guests' steps, and withheld unless it is shareable or read-only", async () => {
+test("a disk is checked after the other guests' steps, and withheld unless it is read-only", async () => {
   const attach = (flag: string) =>
     stepOf({
       kind: "change-device",
@@ -74,7 +74,7 @@ test("a disk is checked after the other guests' steps, and withheld unless it is
       return "in use";
     },
   });
-  expect(log).toEqual(["disk<shareable/>", "disk<readonly/>", "giver", "check"]);
+  expect(log).toEqual(["disk<readonly/>", "giver", "check", "check"]);
   expect(results.get(taker)?.waiting).toContainEqual({ what: "attach /data", why: "in use", tag: "live" });
 });
 

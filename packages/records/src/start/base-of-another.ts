@@ -11,14 +11,14 @@ export interface DependentPorts extends MeaningPorts, Pick<DiskPorts, "inspectDi
   readonly records: MeaningPorts["records"] & Pick<RecordStore, "backedBy">;
 }
 
-/** Objects if a guest that was off would write to an image on which another guest was built meanwhile. */
+/** Objects if a guest would begin to write to an image on which another guest is built. */
 export function* baseOfAnother(ports: DependentPorts, guest: GuestId, xml: string): Task<string | undefined> {
   const own = meantRecord(ports, guest);
-  // A failover only continues the writes, so a refusal would save nothing.
-  if (own !== undefined && own.extension?.off === undefined) return undefined;
+  // A failover only continues the writes to these disks, so a refusal would save nothing.
+  const continued = own?.extension?.off === undefined ? (own?.disks ?? []).map(({ source }) => source.place) : [];
   const isCurrent = (other: StoredRecord) =>
     guestsOfUuid(ports, other.uuid).some(({ record, state }) => record === other && state !== "deleted");
-  for (const { source } of disksOf(xml))
+  for (const { source } of disksOf(xml).filter((disk) => !continued.includes(disk.source.place)))
     for (const other of [...ports.records.backedBy(source.place), ...ports.records.displaced]) {
       const isHere = other.host === versionHost(ports.self);
       const overlays = other.disks.filter(

@@ -81,24 +81,6 @@ export function* checkChain(
   return { obstacle: `it would start below a newer overlay: ${named}`, overlays };
 }
 
-/**
- * Checks a disk that a running guest is to get, which no start check sees. Every newer overlay counts, also one in use,
- * because a write to the disk would corrupt it.
- */
-export function* checkAddedDisk(
-  ports: ChainPorts,
-  record: StateRecord | undefined,
-  source: WrittenDisk["source"],
-): Task<string | undefined> {
-  if (record?.disks.some((disk) => disk.source.place === source.place)) return undefined;
-  const [{ path, inode } = {}] = yield* ports.inspectDisks([source]);
-  const found = path === undefined || inode === undefined ? [] : yield* newerOverlays(ports, record, path, new Set());
-  if (found === undefined) return silentStorage(path);
-  return found.length === 0
-    ? undefined
-    : `${source.place} lacks the later writes in its overlay ${found.join(" and ")}`;
-}
-
 export function isBarrier({ path }: Overlay): boolean {
   return path.endsWith(barrierSuffix);
 }
@@ -146,7 +128,7 @@ function revertedDisks(
 }
 
 /** Finds newer overlays of `path`. Skips those that the guest has left, unless written again, as by a later backup. */
-function* newerOverlays(
+export function* newerOverlays(
   ports: ChainPorts,
   record: StateRecord | undefined,
   path: string,
@@ -170,7 +152,7 @@ function* pathsOf(ports: ChainPorts, disks: readonly WrittenDisk[]): Task<Set<st
   return new Set(inspected.flatMap(({ path, inode }) => (inode === undefined ? [] : (path ?? []))));
 }
 
-function silentStorage(path: string | undefined): string {
+export function silentStorage(path: string | undefined): string {
   return `the storage of its disk ${path} does not respond`;
 }
 

@@ -24,9 +24,10 @@ import type { StateRecord, StoredRecord } from "../state-record.ts";
 import { storageOf } from "../state-record.ts";
 import { all, attempt, type Task, unwrap } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
+import { type AddedDiskObstacle, addedDiskObstacle, withheldDiskObstacle } from "./added-disks.ts";
 import { type BaseObstacle, baseObstacles, withUnrecordedChains } from "./base-check.ts";
 import { baseOfAnother, type DependentPorts } from "./base-of-another.ts";
-import { type ChainPorts, checkAddedDisk, checkChain, isAboveRecord, isBarrier, type Overlay } from "./chain-check.ts";
+import { type ChainPorts, checkChain, isAboveRecord, isBarrier, type Overlay } from "./chain-check.ts";
 import { type CopyObstacle, copyObstacle } from "./copy-check.ts";
 import { dataFault, dataObstacle, type StartFacts } from "./data-check.ts";
 import { type DiskMoves, diskMoves } from "./disk-moves.ts";
@@ -320,6 +321,11 @@ export class StartCheck {
       const remedy = obstacle.isUnknown ? "" : `, or run \`berth accept-data ${guestWord(guest)}\``;
       obstacles.set(guest, { ...obstacle, why: obstacle.why + remedy });
     }
+    for (const { record, starting } of recorded.filter(({ record }) => !obstacles.has(record.guest))) {
+      const obstacle = yield* withheldDiskObstacle(this.#ports, record, starting);
+      if (obstacle?.isUnknown === false)
+        obstacles.set(record.guest, { ...obstacle, why: `${obstacle.why}; remove that disk from the policy` });
+    }
     // Report overlays, or the hosts may pass the guest around and never reach the one whose definition names them.
     for (const record of records) {
       const { guest, xml } = record;
@@ -431,9 +437,9 @@ export class StartCheck {
     return { obstacle: obstacle?.why ?? (yield* baseOfAnother(ports, guest, xml)) };
   }
 
-  /** Says why the guest must not get a further disk. */
-  addedDiskObstacle(guest: GuestId, source: WrittenDisk["source"]): Task<string | undefined> {
-    return checkAddedDisk(this.#ports, this.recordOf(guest), source);
+  /** Says why the guest must not get a further disk. @param disk the XML of the device */
+  addedDiskObstacle(guest: GuestId, disk: string): Task<AddedDiskObstacle | undefined> {
+    return addedDiskObstacle(this.#ports, guest, `<domain><devices>${disk}</devices></domain>`);
   }
 
   /**

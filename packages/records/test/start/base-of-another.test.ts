@@ -20,7 +20,8 @@ function obstacle(records: readonly StoredRecord[], displaced: readonly StoredRe
 test.each<[string, StoredRecord[], boolean]>([
   ["a guest that was off", [stopped, built()], true],
   ["a new guest", [built()], true],
-  ["a guest that fails over", [guest("base", "a.1"), built()], false],
+  ["a guest that fails over", [guest("base", "a.1", {}, { disks: [disk("/a")] }), built()], false],
+  ["a guest that gets it at its failover", [guest("base", "a.1", {}, { disks: [disk("/own")] }), built()], true],
   ["another host's local image", [stopped, built({ host: "h2" })], false],
   ["a shared image", [stopped, built({ host: "h2" }, true)], true],
   [

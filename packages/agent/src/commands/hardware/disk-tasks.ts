@@ -1,8 +1,7 @@
 import { dirname } from "node:path";
-import { leftDisks } from "@berth/domain-xml";
+import { diskDevice, leftDisks, writeInline } from "@berth/domain-xml";
 import { isSharedPath } from "@berth/host-policy/shared-path";
 import { formatBytes } from "@berth/model";
-import { sourceAt } from "@berth/records/disks";
 import { imageFiles } from "@berth/storage";
 import { promiseOf } from "../../core/tasks.ts";
 import { fleetImageUsers } from "../shared/image-users.ts";
@@ -30,12 +29,16 @@ export async function createDisk(subject: DiskGuest, task: TaskOf<"create-disk">
   };
 }
 
-export async function useDisk({ deps, guest, next }: DiskGuest, { path }: TaskOf<"use-disk">): Promise<PlannedTask> {
+export async function useDisk(
+  { deps, guest, next }: DiskGuest,
+  { path, target }: TaskOf<"use-disk">,
+): Promise<PlannedTask> {
   const isBase = deps.records.get(guest)?.disks.some(({ backing }) => backing.includes(path));
   const user = isBase ? guest : (await fleetImageUsers(deps, guest, [path])).get(path);
   if (user !== undefined) throw refusal(`${user} uses ${path}, and writes to it would corrupt its data`);
-  const outdated = await promiseOf(deps.startCheck.addedDiskObstacle(guest, sourceAt(path)));
-  if (outdated !== undefined) throw refusal(outdated);
+  const disk = writeInline(diskDevice(target, path, path.endsWith(".qcow2") ? "qcow2" : "raw"));
+  const unfit = await promiseOf(deps.startCheck.addedDiskObstacle(guest, disk));
+  if (unfit !== undefined) throw refusal(`${guest} cannot get that image: ${unfit.why}`);
   if (path.endsWith(".qcow2")) await imageFiles.backingFiles(path);
   const formerTargets = leftDisks(next).flatMap(({ target, source }) => (source === path ? target : []));
   return { sentences: [], paths: [path], formerTargets, run: async () => {} };

@@ -439,7 +439,7 @@ export const findingRules = {
     level: "today",
     title: "Guests that wait for a disk",
     whatToDo:
-      "The disk is attached as soon as it is free. Stop or restart its former guest if that does not release it. If that guest's host is off, run `berth confirm-dead HOST`.",
+      "Unless a line has its own remedy, the disk is attached as soon as it is free. Stop or restart its former guest if that does not release it. If that guest's host is off, run `berth confirm-dead HOST`.",
     find: policy.disksAwaited,
   },
   POLICY_DRIFTED: {

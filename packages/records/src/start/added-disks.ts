@@ -1,0 +1,58 @@
+/** Applies the checks of a start to the disks that a running guest gets, since no start precedes their first write. */
+import type { GuestId } from "@berth/claims";
+import { mapDisks, parseXml, readDisk, writeXml } from "@berth/domain-xml";
+import { meantRecord } from "../identity/promise-meaning.ts";
+import type { StateRecord } from "../state-record.ts";
+import type { Task } from "../task.ts";
+import { disksOf } from "../written-disks.ts";
+import { baseOfAnother, type DependentPorts } from "./base-of-another.ts";
+import { type ChainPorts, newerOverlays, silentStorage } from "./chain-check.ts";
+import { type CopyPorts, copyObstacle } from "./copy-check.ts";
+
+type Ports = ChainPorts & CopyPorts & DependentPorts;
+
+export interface AddedDiskObstacle {
+  readonly why: string;
+  readonly isUnknown: boolean;
+}
+
+/** @param xml a definition, of whose disks only those are checked that the guest does not have yet */
+export function* addedDiskObstacle(ports: Ports, guest: GuestId, xml: string): Task<AddedDiskObstacle | undefined> {
+  const record = meantRecord(ports, guest);
+  const added = withDisks(xml, (place) => record?.disks.some(({ source }) => source.place === place) !== true);
+  const inspected = yield* ports.inspectDisks(disksOf(added).map(({ source }) => source));
+  const known = { has: (path: string) => ports.records.isDiskOfAnother(path, guest) };
+  for (const { path, inode } of inspected) {
+    const found = path === undefined || inode === undefined ? [] : yield* newerOverlays(ports, record, path, known);
+    if (found === undefined) return { why: silentStorage(path), isUnknown: true };
+    if (found.length > 0)
+      return { why: `its disk ${path} lacks the later writes in the overlay ${found.join(" and ")}`, isUnknown: false };
+  }
+  const incomplete = yield* copyObstacle(ports, record, added, inspected);
+  if (incomplete !== undefined) return incomplete;
+  const why = yield* baseOfAnother(ports, guest, added);
+  return why === undefined ? undefined : { why, isUnknown: false };
+}
+
+/**
+ * Forecasts a start for the disks that a running guest has in its definition, but has not got. A disk that policy has
+ * withdrawn does not count, because the start would apply that first.
+ * @param defined the disks of the record's definition
+ */
+export function* withheldDiskObstacle(
+  ports: Ports,
+  record: StateRecord,
+  defined: ReturnType<typeof disksOf>,
+): Task<AddedDiskObstacle | undefined> {
+  const withheld = defined.filter(({ target }) => record.disks.every((disk) => disk.target !== target));
+  if (withheld.length === 0 || record.extension?.off !== undefined) return undefined;
+  const planned = ports.promisedDisks(record.guest, record)?.planned ?? [];
+  const isWithheld = (place: string) =>
+    planned.includes(place) && withheld.some(({ source }) => source.place === place);
+  return yield* addedDiskObstacle(ports, record.guest, withDisks(record.xml, isWithheld));
+}
+
+function withDisks(xml: string, isKept: (place: string) => boolean): string {
+  const parse = parseXml(xml);
+  return parse.ok ? writeXml(mapDisks(parse.root, (disk) => (isKept(readDisk(disk)?.place ?? "") ? disk : []))) : xml;
+}

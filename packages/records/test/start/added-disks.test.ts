@@ -1,0 +1,66 @@
+import { expect, test } from "vitest";
+import { addedDiskObstacle, withheldDiskObstacle } from "../../src/start/added-disks.ts";
+import type { StoredRecord } from "../../src/state-record.ts";
+import { immediately } from "../../src/task.ts";
+import { disksOf } from "../../src/written-disks.ts";
+import { plainPolicy, storeOf } from "../identity/fixed-ports.ts";
+import { guest } from "../identity/identity-host.ts";
+import { disk } from "./fixtures.ts";
+import { definition, startingHost } from "./starting-host.ts";
+
+interface World {
+  /** Null if the storage does not respond. */
+  readonly overlays?: readonly string[] | null;
+  readonly isCut?: boolean;
+  readonly others?: readonly StoredRecord[];
+  readonly planned?: readonly string[];
+  readonly off?: "wanted";
+}
+
+const xml = definition("/a", "/b").replaceAll("<source", "<driver type='qcow2'/>$&");
+
+/** web runs on /a, and has /b only in its definition. Every image has the world's faults. */
+function judge({ overlays = [], isCut = false, others = [], planned = ["/a", "/b"], off }: World) {
+  const record = guest("web", "a.1", off ? { off } : {}, { xml, disks: [disk("/a")] });
+  const found = { status: { is: "present" }, inode: 1, stamp: { bytes: 9, modifiedMs: 1 } };
+  const ports = {
+    ...plainPolicy,
+    self: "h1",
+    records: Object.assign(storeOf([record, ...others]), { isDiskOfAnother: () => false }),
+    promisedDisks: () => ({ now: { places: planned }, planned }),
+    inspectDisks: (sources: readonly { place: string }[]) =>
+      immediately(() => sources.map(({ place }) => ({ ...found, path: place }))),
+    newerOverlays: () => immediately(() => overlays ?? undefined),
+    readImage: () => immediately(() => ({ is: "read", ...(isCut && { shortfall: { neededBytes: 99 } }) })),
+  } as never;
+  const { finish } = startingHost();
+  return {
+    added: finish(addedDiskObstacle(ports, "web", xml)),
+    forecast: finish(withheldDiskObstacle(ports, record, disksOf(xml))),
+  };
+}
+
+const builtOn = (base: string) => [
+  guest("copy", "b.1", {}, { disks: [disk("/c", { backing: [base], shared: true })] }),
+];
+
+test.each<[World, string]>([
+  [{ overlays: ["/top"] }, "its disk /b lacks the later writes in the overlay /top"],
+  [{ isCut: true }, "its disk /b is incomplete"],
+  [{ others: builtOn("/b") }, "its disk /b is a backing image of copy"],
+])("a running guest neither gets a disk that a start would refuse, nor is forecast to start: %#", (world, why) => {
+  const expected = expect.objectContaining({ why: expect.stringContaining(why), isUnknown: false });
+  expect(judge(world)).toEqual({ added: expected, forecast: expected });
+});
+
+test("a sound disk is attached, whatever is built on those that the guest has", () => {
+  expect(judge({ others: builtOn("/a") })).toEqual({ added: undefined, forecast: undefined });
+});
+
+test("a disk waits while its storage does not respond", () => {
+  expect(judge({ overlays: null }).added).toMatchObject({ isUnknown: true });
+});
+
+test.each<World>([{ planned: ["/a"] }, { off: "wanted" }])("the forecast leaves the disk to the start: %j", (world) => {
+  expect(judge({ ...world, isCut: true }).forecast).toBeUndefined();
+});
