@@ -99,6 +99,12 @@ test.each([
   await run("start web");
 });
 
+test("no guest gets an overlay on a disk to which another writes", async () => {
+  await sh("qemu-img create -u -f qcow2 -F qcow2 -b $PWD/web2.qcow2 peek.qcow2 4M");
+  await runs("web");
+  expect(await run(`attach db --disk ${nasPath}/peek.qcow2`, 6)).toContain(`web writes to ${nasPath}/web2.qcow2`);
+});
+
 test("a snapshot without memory has a clean file system, and the guest is thawed", async () => {
   await expect.poll(freezeStatus, { ...soon, timeout: 180_000 }).toBe("thawed");
   const script = "mkdir /proc /mnt; mount -t proc proc /proc; mount -t ext4 /dev/vda /mnt && echo cached > /mnt/note";
