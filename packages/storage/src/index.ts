@@ -65,6 +65,7 @@ export {
   newerOverlays,
   type PathStatus,
   type PresentPath,
+  realPath,
   statPaths,
 } from "./inspect.ts";
 export { listedGroups } from "./lvm/volume-listing.ts";

@@ -1,7 +1,7 @@
 /** Inspects the disk paths that a guest definition names. No function here blocks on guest storage or throws. */
 
 import { constants } from "node:fs";
-import { basename, dirname } from "node:path";
+import { basename, dirname, resolve } from "node:path";
 import type { DiskFingerprint, FoundDisk } from "@berth/records/disks";
 import { Batches } from "@berth/runtime/process/batches";
 import type { DiskSource } from "./backend.ts";
@@ -226,6 +226,12 @@ function fingerprint(
   };
 }
 
+/** Follows all links. Undefined if the path does not exist, or its storage does not respond. */
+export async function realPath(path: string, host: DiskHost): Promise<string | undefined> {
+  const output = await runProbe(mountPointOf(path, host), ["realpath", "-ez", "--", path]);
+  return output?.stdout.toString().slice(0, -1) || undefined;
+}
+
 /** qcow2 stores the backing file's name in the first cluster, directly after the header extensions. */
 const headerBytes = 4096;
 
@@ -242,16 +248,7 @@ export async function newerOverlays(
 ): Promise<readonly string[] | undefined> {
   const [mount, directory] = [mountPointOf(image, host), dirname(image)];
   const listed = await listings.join(`${mount}\0${directory}`, [], (close) => listDirectory(mount, directory, close));
-  const beside = listed && (await overlaysIn(listed, image, mount, ignored));
-  if (beside === undefined || !listed?.links.has(image)) return beside;
-  // An overlay lies beside the path that its guest has used, which is the link or its target.
-  const target = (await runProbe(mount, ["realpath", "-z", "--", image]))?.stdout.toString().slice(0, -1);
-  const besideTarget = target ? await newerOverlays(target, host, ignored) : undefined;
-  return besideTarget && [...new Set([...beside, ...besideTarget])];
-}
-
-async function overlaysIn(listed: Listing, image: string, mount: string, ignored: Pick<ReadonlySet<string>, "has">) {
-  const directory = dirname(image);
+  if (listed === undefined) return undefined;
   const since = listed.modified.get(basename(image));
   const files = listed.images
     .filter(({ path, modified }) => since !== undefined && modified > since && !ignored.has(path))
@@ -265,7 +262,7 @@ async function overlaysIn(listed: Listing, image: string, mount: string, ignored
     headers &&
     files.filter((_, index) => {
       const backing = backingFileOf(headers.stdout.subarray(index * headerBytes, (index + 1) * headerBytes));
-      return backing === image || `${directory}/${backing}` === image;
+      return backing !== undefined && resolve(directory, backing) === resolve(image);
     })
   );
 }
@@ -275,47 +272,25 @@ interface Listing {
   readonly modified: ReadonlyMap<string, bigint>;
   /** The readable files that are large enough to be a qcow2 image. */
   readonly images: readonly { readonly path: string; readonly modified: bigint }[];
-  /** The symbolic links to such files. */
-  readonly links: ReadonlySet<string>;
 }
 
 const listings = new Batches<never, Listing | undefined>();
 
 async function listDirectory(mount: string, directory: string, close: () => void): Promise<Listing | undefined> {
-  const mark = [
-    "(",
-    "-type",
-    "f",
-    "-size",
-    "+8",
-    "-readable",
-    "-printf",
-    "+",
-    "-xtype",
-    "l",
-    "-printf",
-    "@",
-    "-o",
-    "-true",
-    ")",
-  ];
+  const mark = ["(", "-type", "f", "-size", "+8", "-readable", "-printf", "+", "-o", "-true", ")"];
   const output = await runProbe(mount, () => {
     close();
     return ["find", "-L", directory, "-mindepth", "1", "-maxdepth", "1", ...mark, "-printf", "%T@ %p\\0"];
   });
   if (output === undefined) return undefined;
   const modified = new Map<string, bigint>();
-  const links = new Set<string>();
   const images = [];
-  for (const [, isImage, isLink, time = "", path = ""] of String(output.stdout).matchAll(
-    /(\+?)(@?)(-?\d+\.\d+) ([^\0]*)\0/g,
-  )) {
+  for (const [, isImage, time = "", path = ""] of String(output.stdout).matchAll(/(\+?)(-?\d+\.\d+) ([^\0]*)\0/g)) {
     const at = BigInt(time.replace(".", ""));
     modified.set(path.slice(path.lastIndexOf("/") + 1), at);
     if (isImage) images.push({ path, modified: at });
-    if (isLink) links.add(path);
   }
-  return { modified, images, links };
+  return { modified, images };
 }
 
 /** libvirt's limit on the length of a backing chain. */

@@ -1,10 +1,18 @@
 import { execFileSync } from "node:child_process";
-import { copyFileSync, mkdirSync, renameSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import { copyFileSync, renameSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { suiteDirectory } from "../../../test/support/test-directory.ts";
-import { diskHost, type InspectedDisk, inspectDisks, isSameDisk, newerOverlays, statPaths } from "../src/index.ts";
+import {
+  diskHost,
+  type InspectedDisk,
+  inspectDisks,
+  isSameDisk,
+  newerOverlays,
+  realPath,
+  statPaths,
+} from "../src/index.ts";
 import { parseMounts } from "../src/mounts.ts";
 import { runProbe } from "../src/probe-process.ts";
 
@@ -80,11 +88,14 @@ it("finds the overlays that were written after their backing image, by absolute 
   image("other", at("elsewhere"), 200);
   image("absolute", at("base"), 200);
   image("relative", "base", 200);
+  image("dotted", "./base", 200);
   const found = await newerOverlays(at("base"), diskHost(), new Set());
-  expect(found?.toSorted()).toEqual([at("absolute"), at("relative")]);
-  mkdirSync(at("links"));
-  symlinkSync(at("base"), at("links/base"));
-  expect((await newerOverlays(at("links/base"), diskHost(), new Set()))?.toSorted()).toEqual(found?.toSorted());
+  expect(found?.toSorted()).toEqual([at("absolute"), at("dotted"), at("relative")]);
+  symlinkSync("base", at("link"));
+  expect([await realPath(at("link"), diskHost()), await realPath(at("gone"), diskHost())]).toEqual([
+    at("base"),
+    undefined,
+  ]);
 });
 
 it("passes a probe's words and output unchanged, and takes no failed start or signal for an answer", async () => {

@@ -68,14 +68,15 @@ test("a guest stays on its overlay through changes of its hardware, and its poli
 test("a detached disk returns only with the overlay of its snapshot, by command and by policy", async () => {
   const [base, overlay] = [`${nasPath}/db2.raw`, `${nasPath}/db-vdb.kept.qcow2`];
   const disks = () => sh("virsh domblklist db");
-  await run("snapshot create db kept");
+  // The overlay of the first snapshot stays unwritten, and so is no newer than the base.
+  for (const name of ["idle", "kept"]) await run(`snapshot create db ${name}`);
   await write("db", 7, "0 1M", 1);
   await run("stop db");
   expect(await run("detach db --disk vdb")).toContain(`whose image ${overlay} is kept`);
   await run("start db");
-  expect(await run(`attach db --disk ${base}`, 6)).toContain(`lacks the later writes in the overlay ${overlay}`);
+  expect(await run(`attach db --disk ${base}`, 6)).toContain(`is the base of the overlay ${overlay}`);
   await run("policy rollback --yes --wait");
-  await expect.poll(() => run("get promises db -o json"), soon).toContain("lacks the later writes");
+  await expect.poll(() => run("get promises db -o json"), soon).toContain("is the base of the overlay");
   expect(await disks()).not.toContain(base);
   await run("policy rollback --yes --wait");
   await run(`attach db --disk ${overlay}`);
@@ -84,12 +85,12 @@ test("a detached disk returns only with the overlay of its snapshot, by command 
 
 test.each([
   ["an incomplete copy", "cut.qcow2", "qcow2", "is incomplete"],
-  ["the backing image of a stopped guest", "template.raw", "raw", "is a backing image of web"],
+  ["a link to the backing image of a stopped guest", "link.raw", "raw", "is a backing image of web"],
 ])("a pushed policy gives a running guest no disk that is %s", async (_, file, format, why) => {
   await run("stop web");
   const disk = `<disk type='file'><driver type='${format}'/><source file='${nasPath}/${file}'/><target dev='vdc'/></disk>`;
   await sh("head -c 2M /dev/urandom > data; qemu-img convert -O qcow2 data cut.qcow2; truncate -s 1M cut.qcow2");
-  await sh("rm -rf /run/site");
+  await sh("rm -rf /run/site; ln -sf template.raw link.raw");
   await run("policy pull /run/site");
   await sh(`sed -i "/<name>db</,/<.devices>/ s|</devices>|${disk}&|" /run/site/*.cf`);
   await run("policy push /run/site --wait --yes");
@@ -102,7 +103,7 @@ test.each([
 test("no guest gets an overlay on a disk to which another writes", async () => {
   await sh("qemu-img create -u -f qcow2 -F qcow2 -b $PWD/web2.qcow2 peek.qcow2 4M");
   await runs("web");
-  expect(await run(`attach db --disk ${nasPath}/peek.qcow2`, 6)).toContain(`web writes to ${nasPath}/web2.qcow2`);
+  expect(await run(`attach db --disk ${nasPath}/peek.qcow2`, 6)).toContain("web2.qcow2, to which web writes");
 });
 
 test("a snapshot without memory has a clean file system, and the guest is thawed", async () => {

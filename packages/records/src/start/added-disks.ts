@@ -2,14 +2,16 @@
 import type { GuestId } from "@berth/claims";
 import { mapDisks, parseXml, readDisk, writeXml } from "@berth/domain-xml";
 import { meantRecord } from "../identity/promise-meaning.ts";
+import type { RecordStore } from "../record-store.ts";
 import type { StateRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { baseOfAnother, type DependentPorts } from "./base-of-another.ts";
-import { type ChainPorts, newerOverlays, silentStorage } from "./chain-check.ts";
+import { type ChainPorts, overlaysOf, silentStorage } from "./chain-check.ts";
 import { type CopyPorts, copyObstacle } from "./copy-check.ts";
+import { spellingsOf } from "./new-disks.ts";
 
-type Ports = ChainPorts & CopyPorts & DependentPorts;
+type Ports = ChainPorts & CopyPorts & DependentPorts & { readonly records: Pick<RecordStore, "guests"> };
 
 export interface AddedDiskObstacle {
   readonly why: string;
@@ -23,10 +25,12 @@ export function* addedDiskObstacle(ports: Ports, guest: GuestId, xml: string): T
   const inspected = yield* ports.inspectDisks(disksOf(added).map(({ source }) => source));
   const known = { has: (path: string) => ports.records.isDiskOfAnother(path, guest) };
   for (const { path, inode } of inspected) {
-    const found = path === undefined || inode === undefined ? [] : yield* newerOverlays(ports, record, path, known);
+    const found = path === undefined || inode === undefined ? [] : yield* overlaysOf(ports, record, path, known);
     if (found === undefined) return { why: silentStorage(path), isUnknown: true };
     if (found.length > 0)
-      return { why: `its disk ${path} lacks the later writes in the overlay ${found.join(" and ")}`, isUnknown: false };
+      return { why: `its disk ${path} is the base of the overlay ${found.join(" and ")}`, isUnknown: false };
+    const written = path === undefined || inode === undefined ? undefined : yield* writtenBase(ports, path);
+    if (written !== undefined) return { why: written, isUnknown: false };
   }
   const incomplete = yield* copyObstacle(ports, record, added, inspected);
   if (incomplete !== undefined) return incomplete;
@@ -50,6 +54,19 @@ export function* withheldDiskObstacle(
   const isWithheld = (place: string) =>
     planned.includes(place) && withheld.some(({ source }) => source.place === place);
   return yield* addedDiskObstacle(ports, record.guest, withDisks(record.xml, isWithheld));
+}
+
+/** The writer's lock would keep the overlay from being opened, and its writes would corrupt it. */
+function* writtenBase(ports: Ports, overlay: string): Task<string | undefined> {
+  for (const base of (yield* ports.backingChain(overlay)) ?? []) {
+    const paths = yield* spellingsOf(ports, undefined, base);
+    const writer = ports.records.guests.find((guest) => {
+      const { extension, disks = [] } = meantRecord(ports, guest) ?? {};
+      return extension?.off === undefined && disks.some(({ source }) => paths.includes(source.place));
+    });
+    if (writer !== undefined) return `its disk ${overlay} is an overlay on ${base}, to which ${writer} writes`;
+  }
+  return undefined;
 }
 
 function withDisks(xml: string, isKept: (place: string) => boolean): string {

@@ -8,11 +8,15 @@ import type { StateRecord, StoredRecord } from "../state-record.ts";
 import { all, type Task } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { belowOverlay } from "./data-check.ts";
+import { formerOverlays, type LinkPorts, spellingsOf } from "./new-disks.ts";
 import { outdatedCopy } from "./outdated-copy.ts";
 
 export type KnownPaths = Pick<ReadonlySet<string>, "has">;
 
-export interface ChainPorts extends Pick<BasePorts, "self">, Pick<DiskPorts, "inspectDisks" | "backingChain"> {
+export interface ChainPorts
+  extends LinkPorts,
+    Pick<BasePorts, "self">,
+    Pick<DiskPorts, "inspectDisks" | "backingChain"> {
   readonly records: {
     isDiskOfAnother(path: string, guest: GuestId): boolean;
   };
@@ -69,7 +73,7 @@ export function* checkChain(
   const overlays: Overlay[] = [];
   for (const [index, { target }] of starting.entries()) {
     const { path, inode } = inspected[index] ?? {};
-    const found = path === undefined || inode === undefined ? [] : yield* newerOverlays(ports, record, path, known);
+    const found = path === undefined || inode === undefined ? [] : yield* overlaysOf(ports, record, path, known);
     if (found === undefined) return { obstacle: silentStorage(path) };
     overlays.push(...found.map((overlay) => ({ target, path: overlay })));
   }
@@ -127,8 +131,25 @@ function revertedDisks(
   return disks.filter(({ backing }) => targets.some((place) => backing.includes(place)));
 }
 
+/** Returns the overlays that a write to the disk would corrupt. Undefined if its storage does not respond. */
+export function* overlaysOf(
+  ports: ChainPorts,
+  record: StateRecord | undefined,
+  disk: string,
+  known: KnownPaths,
+): Task<readonly string[] | undefined> {
+  const overlays = new Set<string>();
+  for (const path of yield* spellingsOf(ports, record, disk)) {
+    const newer = yield* newerOverlays(ports, record, path, known);
+    if (newer === undefined) return undefined;
+    for (const each of [...newer, ...(yield* formerOverlays(ports, record, path))])
+      if (!known.has(each)) overlays.add(each);
+  }
+  return [...overlays];
+}
+
 /** Finds newer overlays of `path`. Skips those that the guest has left, unless written again, as by a later backup. */
-export function* newerOverlays(
+function* newerOverlays(
   ports: ChainPorts,
   record: StateRecord | undefined,
   path: string,

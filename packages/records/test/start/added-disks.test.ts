@@ -15,21 +15,38 @@ interface World {
   readonly others?: readonly StoredRecord[];
   readonly planned?: readonly string[];
   readonly off?: "wanted";
+  /** The guest once ran on /former, an overlay of /b, which was last written at this time. /b has the time 1. */
+  readonly formerMs?: number;
+  /** The target of the link /b. */
+  readonly real?: string;
 }
 
 const xml = definition("/a", "/b").replaceAll("<source", "<driver type='qcow2'/>$&");
 
 /** web runs on /a, and has /b only in its definition. Every image has the world's faults. */
-function judge({ overlays = [], isCut = false, others = [], planned = ["/a", "/b"], off }: World) {
-  const record = guest("web", "a.1", off ? { off } : {}, { xml, disks: [disk("/a")] });
-  const found = { status: { is: "present" }, inode: 1, stamp: { bytes: 9, modifiedMs: 1 } };
+function judge({ overlays = [], isCut = false, others = [], planned = ["/a", "/b"], off, formerMs, real }: World) {
+  const record = guest(
+    "web",
+    "a.1",
+    { ...(off && { off }), ...(formerMs !== undefined && { formerDisks: ["/b", "/former"] }) },
+    { xml, disks: [disk("/a")] },
+  );
+  const found = { status: { is: "present" }, inode: 1 };
   const ports = {
     ...plainPolicy,
     self: "h1",
-    records: Object.assign(storeOf([record, ...others]), { isDiskOfAnother: () => false }),
+    records: storeOf([record, ...others]),
     promisedDisks: () => ({ now: { places: planned }, planned }),
     inspectDisks: (sources: readonly { place: string }[]) =>
-      immediately(() => sources.map(({ place }) => ({ ...found, path: place }))),
+      immediately(() =>
+        sources.map(({ place }) => ({
+          ...found,
+          path: place,
+          stamp: { bytes: 9, modifiedMs: place === "/former" ? formerMs : 1 },
+        })),
+      ),
+    realPath: (path: string) => immediately(() => (path === "/b" ? real : path)),
+    backingChain: (path: string) => immediately(() => (path === "/former" ? ["/between", "/b"] : ["/below"])),
     newerOverlays: () => immediately(() => overlays ?? undefined),
     readImage: () => immediately(() => ({ is: "read", ...(isCut && { shortfall: { neededBytes: 99 } }) })),
   } as never;
@@ -44,8 +61,14 @@ const builtOn = (base: string) => [
   guest("copy", "b.1", {}, { disks: [disk("/c", { backing: [base], shared: true })] }),
 ];
 
+const writing = (path: string, extension = {}) => [guest("db", "c.1", extension, { disks: [disk(path)] })];
+
 test.each<[World, string]>([
-  [{ overlays: ["/top"] }, "its disk /b lacks the later writes in the overlay /top"],
+  [{ real: "/t", others: writing("/t") }, "its disk /b is a link to /t"],
+  [{ others: writing("/below") }, "its disk /b is an overlay on /below, to which db writes"],
+  [{ overlays: ["/top"] }, "its disk /b is the base of the overlay /top"],
+  [{ formerMs: 1 }, "its disk /b is the base of the overlay /former"],
+  [{ real: "/t", others: builtOn("/t") }, "its disk /t is a backing image of copy"],
   [{ isCut: true }, "its disk /b is incomplete"],
   [{ others: builtOn("/b") }, "its disk /b is a backing image of copy"],
 ])("a running guest neither gets a disk that a start would refuse, nor is forecast to start: %#", (world, why) => {
@@ -55,6 +78,14 @@ test.each<[World, string]>([
 
 test("a sound disk is attached, whatever is built on those that the guest has", () => {
   expect(judge({ others: builtOn("/a") })).toEqual({ added: undefined, forecast: undefined });
+});
+
+test("a base is attached once a former overlay has been merged into it", () => {
+  expect(judge({ formerMs: 0 }).added).toBeUndefined();
+});
+
+test("an overlay on a template that is off is attached", () => {
+  expect(judge({ others: writing("/below", { off: "wanted" }) }).added).toBeUndefined();
 });
 
 test("a disk waits while its storage does not respond", () => {

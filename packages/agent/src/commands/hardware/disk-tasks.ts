@@ -39,13 +39,7 @@ export async function useDisk(
   const disk = writeInline(diskDevice(target, path, path.endsWith(".qcow2") ? "qcow2" : "raw"));
   const unfit = await promiseOf(deps.startCheck.addedDiskObstacle(guest, disk));
   if (unfit !== undefined) throw refusal(`${guest} cannot get that image: ${unfit.why}`);
-  for (const base of path.endsWith(".qcow2") ? await imageFiles.backingFiles(path) : []) {
-    const writer = deps.records.guests.find((each) => {
-      const record = deps.records.get(each);
-      return record?.extension?.off === undefined && record?.disks.some(({ source }) => source.place === base);
-    });
-    if (writer !== undefined) throw refusal(`${writer} writes to ${base}, which is the backing image of ${path}`);
-  }
+  if (path.endsWith(".qcow2")) await imageFiles.backingFiles(path);
   const formerTargets = leftDisks(next).flatMap(({ target, source }) => (source === path ? target : []));
   return { sentences: [], paths: [path], formerTargets, run: async () => {} };
 }

@@ -8,6 +8,7 @@ import {
   mayBeVolume,
   newerOverlays,
   readSwitchBarriers,
+  realPath,
   removeSwitchBarrier,
 } from "@berth/storage";
 import type { HostContext } from "../../core/host-context.ts";
@@ -48,6 +49,7 @@ export function hostStartCheck(dependencies: Dependencies): RebuildCheck {
     cachedMetadata: (source) =>
       mayBeVolume(source) ? cachedMetadataOf(classifyDisk(source, diskHost(policy.resolveVolume))) : undefined,
     newerOverlays: (path, known) => taskOf(() => newerOverlays(path, diskHost(policy.resolveVolume), known)),
+    realPath: (path) => taskOf(() => realPath(path, diskHost(policy.resolveVolume))),
     barriers: {
       read: (record) => taskOf(() => readSwitchBarriers(sharedImages(record, policy), diskHost())),
       remove: (image) => taskOf(() => removeSwitchBarrier(image, diskHost())),
