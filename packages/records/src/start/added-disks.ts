@@ -56,13 +56,14 @@ export function* withheldDiskObstacle(
   return yield* addedDiskObstacle(ports, record.guest, withDisks(record.xml, isWithheld));
 }
 
-/** The writer's lock would keep the overlay from being opened, and its writes would corrupt it. */
+/** The writer's lock would keep the overlay from being opened, or the overlay would keep a stopped writer off. */
 function* writtenBase(ports: Ports, overlay: string): Task<string | undefined> {
   for (const base of (yield* ports.backingChain(overlay)) ?? []) {
     const paths = yield* spellingsOf(ports, undefined, base);
     const writer = ports.records.guests.find((guest) => {
       const { extension, disks = [] } = meantRecord(ports, guest) ?? {};
-      return extension?.off === undefined && disks.some(({ source }) => paths.includes(source.place));
+      const hasBase = disks.some(({ source }) => paths.includes(source.place));
+      return hasBase && (extension?.off === undefined || ports.wantedState(guest) === "running");
     });
     if (writer !== undefined) return `its disk ${overlay} is an overlay on ${base}, to which ${writer} writes`;
   }

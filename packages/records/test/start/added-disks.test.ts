@@ -35,6 +35,7 @@ function judge({ overlays = [], isCut = false, others = [], planned = ["/a", "/b
   const ports = {
     ...plainPolicy,
     self: "h1",
+    wantedState: (name: string) => (name === "template" ? "down" : "running"),
     records: storeOf([record, ...others]),
     promisedDisks: () => ({ now: { places: planned }, planned }),
     inspectDisks: (sources: readonly { place: string }[]) =>
@@ -61,10 +62,11 @@ const builtOn = (base: string) => [
   guest("copy", "b.1", {}, { disks: [disk("/c", { backing: [base], shared: true })] }),
 ];
 
-const writing = (path: string, extension = {}) => [guest("db", "c.1", extension, { disks: [disk(path)] })];
+const writing = (path: string, extension = {}, name = "db") => [guest(name, "c.1", extension, { disks: [disk(path)] })];
 
 test.each<[World, string]>([
   [{ real: "/t", others: writing("/t") }, "its disk /b is a link to /t"],
+  [{ others: writing("/below", { off: "wanted" }) }, "to which db writes"],
   [{ others: writing("/below") }, "its disk /b is an overlay on /below, to which db writes"],
   [{ overlays: ["/top"] }, "its disk /b is the base of the overlay /top"],
   [{ formerMs: 1 }, "its disk /b is the base of the overlay /former"],
@@ -85,7 +87,7 @@ test("a base is attached once a former overlay has been merged into it", () => {
 });
 
 test("an overlay on a template that is off is attached", () => {
-  expect(judge({ others: writing("/below", { off: "wanted" }) }).added).toBeUndefined();
+  expect(judge({ others: writing("/below", { off: "wanted" }, "template") }).added).toBeUndefined();
 });
 
 test("a disk waits while its storage does not respond", () => {

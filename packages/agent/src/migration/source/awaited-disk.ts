@@ -11,6 +11,6 @@ export function refuseIfAwaitingDisk({ config, domains }: MigrationContext, gues
   if (running?.run === (domain?.run ?? -1) && Object.values(running.tried).includes(withheldChange))
     throw new AgentError(
       "OPERATION_INVALID",
-      "it waits for a disk that another guest may still use; see `berth status`, or remove that disk from its promise",
+      "it waits for a disk that it cannot get yet; see `berth status`, or remove that disk from its promise",
     );
 }
