@@ -288,7 +288,7 @@ class Handover {
     const virsh = type === "kvm" ? "virsh" : `virsh -c ${shellWord(this.#connections.uriOf(type))}`;
     const { on = [], off = [] } = Object.groupBy(guests, ({ domain }) => (isActive(domain.state) ? "on" : "off"));
     const lines = (some: readonly LocalGuest[]) =>
-      some.map(({ domain }) => `  ${virsh} autostart ${operands(domain.name)}`);
+      some.map(({ domain }) => `  ${virsh} autostart ${operands(domain.name)}`).sort();
     if (on.length > 0)
       this.#notes.push(
         "Without Berth, no guest starts with this host. For the guests that run now, run:",
