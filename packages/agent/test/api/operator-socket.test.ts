@@ -63,13 +63,15 @@ it("has no socket unless its group is configured", async () => {
   expect(existsSync(operatorSocket(fixture.socketPath))).toBe(false);
 });
 
-it.each(["start", "stop"] as const)("may %s a guest that a person has stopped, but none that a job has", (kind) => {
+it.each(["start", "stop"] as const)("may %s a stopped guest, unless an open job has stopped it", (kind) => {
   const attempt = (by: string) => () => {
     const base = fakeAgent().snapshot();
     const claims = { ...base.claims, stops: [{ guest: "web1", serial: 1, by, isConfirmed: true }] };
-    const context = { granted: "operator", agent: fakeAgent(() => ({ ...base, claims })) };
+    const jobs = [{ id: "1234abcd5678", state: "running" }];
+    const context = { granted: "operator", agent: fakeAgent(() => ({ ...base, claims, jobs }) as never) };
     requireAllowed(context as never, { kind, guest: "web1", operator: "bob" });
   };
   expect(attempt("ann")).not.toThrow();
+  expect(attempt("job 99999999 of root")).not.toThrow();
   expect(attempt("job 1234abcd of root")).toThrow("web1 is stopped by job 1234abcd");
 });
