@@ -19,6 +19,8 @@ export function stopToWrite(
 ): Pick<RunId, "stop" | "unreadableStop"> {
   const { guest, intent, best } = proposal;
   const stop = orderToWrite(deps, proposal, now);
+  // Each attempt is numbered above the one before, and a voter may keep it although the command fails.
+  if (intent.kind === "stop" && stop !== undefined) deps.stops.noteCommand(stop);
   const unreadableStop = intent.kind === "stop" ? undefined : best?.value.unreadableStop;
   const precedesStart =
     intent.kind === "claim" ? intent.ticket === undefined : intent.kind === "refresh" && intent.precedesStart === true;

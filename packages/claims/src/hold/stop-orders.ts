@@ -24,7 +24,7 @@ const answerBytesMax = 4_000;
 export class StopOrders {
   readonly #outbox: Outbox;
   readonly #orders = new Map<GuestId, TrackedOrder>();
-  /** The serial of this host's last command for each guest. A register may have it although the command has failed. */
+  /** The highest serial that this host has proposed for each guest. A register may have it although the command failed. */
   readonly #commanded = new Map<GuestId, number>();
   /** The orders that hold messages carry. */
   #newest: ReadonlyMap<GuestId, TrackedOrder> = new Map();
@@ -78,7 +78,7 @@ export class StopOrders {
   }
 
   noteCommand({ guest, serial }: StopOrder): void {
-    this.#commanded.set(guest, serial);
+    this.#commanded.set(guest, Math.max(serial, this.#commanded.get(guest) ?? 0));
   }
 
   /** Returns the highest serial that this host knows to have been given for the guest, confirmed or not. */

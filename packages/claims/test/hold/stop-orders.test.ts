@@ -124,6 +124,7 @@ test("the last serial of a guest includes a command that no quorum has confirmed
   const { stops } = copyOf([order("g", 5)]);
   expect([stops.lastSerial("g"), stops.lastSerial("other")]).toEqual([5, undefined]);
   stops.noteCommand(order("g", 8));
+  stops.noteCommand(order("g", 7));
   expect(stops.lastSerial("g")).toBe(8);
   stops.forget([{ guest: "g" }], at(0));
   expect(stops.lastSerial("g")).toBeUndefined();
