@@ -26,7 +26,7 @@ export function* addedDiskObstacle(ports: Ports, guest: GuestId, xml: string): T
   const known = { has: (path: string) => ports.records.isDiskOfAnother(path, guest) };
   for (const { path, inode } of inspected) {
     const found = path === undefined || inode === undefined ? [] : yield* overlaysOf(ports, record, path, known);
-    if (found === undefined) return { why: silentStorage(path), isUnknown: true };
+    if ("unreadable" in found) return { why: silentStorage(found.unreadable), isUnknown: true };
     if (found.length > 0)
       return { why: `its disk ${path} is the base of the overlay ${found.join(" and ")}`, isUnknown: false };
     const written = path === undefined || inode === undefined ? undefined : yield* writtenBase(ports, path);

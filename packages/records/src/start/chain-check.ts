@@ -8,7 +8,7 @@ import type { StateRecord, StoredRecord } from "../state-record.ts";
 import { all, type Task } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { belowOverlay } from "./data-check.ts";
-import { formerOverlays, type LinkPorts, spellingsOf } from "./new-disks.ts";
+import { formerOverlays, type LinkPorts, type OverlaySearch, spellingsOf } from "./new-disks.ts";
 import { outdatedCopy } from "./outdated-copy.ts";
 
 export type KnownPaths = Pick<ReadonlySet<string>, "has">;
@@ -74,7 +74,7 @@ export function* checkChain(
   for (const [index, { target }] of starting.entries()) {
     const { path, inode } = inspected[index] ?? {};
     const found = path === undefined || inode === undefined ? [] : yield* overlaysOf(ports, record, path, known);
-    if (found === undefined) return { obstacle: silentStorage(path) };
+    if ("unreadable" in found) return { obstacle: silentStorage(found.unreadable) };
     overlays.push(...found.map((overlay) => ({ target, path: overlay })));
   }
   const barrier = overlays.find(isBarrier);
@@ -131,19 +131,20 @@ function revertedDisks(
   return disks.filter(({ backing }) => targets.some((place) => backing.includes(place)));
 }
 
-/** Returns the overlays that a write to the disk would corrupt. Undefined if its storage does not respond. */
+/** Returns the overlays that a write to the disk would corrupt. */
 export function* overlaysOf(
   ports: ChainPorts,
   record: StateRecord | undefined,
   disk: string,
   known: KnownPaths,
-): Task<readonly string[] | undefined> {
+): Task<OverlaySearch> {
   const overlays = new Set<string>();
   for (const path of yield* spellingsOf(ports, record, disk)) {
     const newer = yield* newerOverlays(ports, record, path, known);
-    if (newer === undefined) return undefined;
-    for (const each of [...newer, ...(yield* formerOverlays(ports, record, path))])
-      if (!known.has(each)) overlays.add(each);
+    if (newer === undefined) return { unreadable: disk };
+    const former = yield* formerOverlays(ports, record, path);
+    if ("unreadable" in former) return former;
+    for (const each of [...newer, ...former]) if (!known.has(each)) overlays.add(each);
   }
   return [...overlays];
 }

@@ -9,6 +9,9 @@ export interface LinkPorts {
   realPath?(path: string): Task<string | undefined>;
 }
 
+/** The overlays of a disk, or the image that could not be examined. */
+export type OverlaySearch = readonly string[] | { readonly unreadable: string };
+
 const isNew = (record: StateRecord | undefined, path: string) =>
   path.startsWith("/") && record?.disks.some(({ source }) => source.place === path) !== true;
 
@@ -27,14 +30,19 @@ export function* formerOverlays(
   ports: Pick<DiskPorts, "inspectDisks" | "backingChain">,
   record: StateRecord | undefined,
   path: string,
-): Task<readonly string[]> {
-  const former = record?.extension?.formerDisks?.filter((each) => each.startsWith("/") && each !== path) ?? [];
+): Task<OverlaySearch> {
+  const had = record?.extension?.formerDisks ?? [];
+  const former = had.filter((each) => each.startsWith("/") && each !== path);
   if (former.length === 0 || !isNew(record, path)) return [];
   const [base, ...found] = yield* ports.inspectDisks([path, ...former].map(sourceAt));
   const overlays: string[] = [];
   for (const [index, each] of former.entries()) {
     const isLater = (found[index]?.stamp?.modifiedMs ?? -1) >= (base?.stamp?.modifiedMs ?? Number.POSITIVE_INFINITY);
-    if (isLater && (yield* ports.backingChain(each))?.includes(path)) overlays.push(each);
+    const chain = isLater ? yield* ports.backingChain(each) : [];
+    // Lost storage must not keep the guest from a disk that it has never had, as in a restore.
+    if (had.includes(path) && (chain === undefined || found[index]?.status.is === "unknown"))
+      return { unreadable: each };
+    if (chain?.includes(path)) overlays.push(each);
   }
   return overlays;
 }

@@ -17,6 +17,9 @@ interface World {
   readonly off?: "wanted";
   /** The guest once ran on /former, an overlay of /b, which was last written at this time. /b has the time 1. */
   readonly formerMs?: number;
+  readonly formerDisks?: readonly string[];
+  /** The probe of /former that gets no answer. */
+  readonly silent?: "status" | "header";
   /** The target of the link /b. */
   readonly real?: string;
 }
@@ -24,11 +27,12 @@ interface World {
 const xml = definition("/a", "/b").replaceAll("<source", "<driver type='qcow2'/>$&");
 
 /** web runs on /a, and has /b only in its definition. Every image has the world's faults. */
-function judge({ overlays = [], isCut = false, others = [], planned = ["/a", "/b"], off, formerMs, real }: World) {
+function judge({ overlays = [], isCut = false, others = [], planned = ["/a", "/b"], ...world }: World) {
+  const { off, formerMs, real, silent, formerDisks = ["/b", "/former"] } = world;
   const record = guest(
     "web",
     "a.1",
-    { ...(off && { off }), ...(formerMs !== undefined && { formerDisks: ["/b", "/former"] }) },
+    { ...(off && { off }), ...(formerMs !== undefined && { formerDisks }) },
     { xml, disks: [disk("/a")] },
   );
   const found = { status: { is: "present" }, inode: 1 };
@@ -44,10 +48,12 @@ function judge({ overlays = [], isCut = false, others = [], planned = ["/a", "/b
           ...found,
           path: place,
           stamp: { bytes: 9, modifiedMs: place === "/former" ? formerMs : 1 },
+          ...(place === "/former" && silent === "status" && { status: { is: "unknown" }, stamp: undefined }),
         })),
       ),
     realPath: (path: string) => immediately(() => (path === "/b" ? real : path)),
-    backingChain: (path: string) => immediately(() => (path === "/former" ? ["/between", "/b"] : ["/below"])),
+    backingChain: (path: string) =>
+      immediately(() => (path !== "/former" ? ["/below"] : silent ? undefined : ["/between", "/b"])),
     newerOverlays: () => immediately(() => overlays ?? undefined),
     readImage: () => immediately(() => ({ is: "read", ...(isCut && { shortfall: { neededBytes: 99 } }) })),
   } as never;
@@ -93,6 +99,15 @@ test("an overlay on a template that is off is attached", () => {
 test("a disk waits while its storage does not respond", () => {
   expect(judge({ overlays: null }).added).toMatchObject({ isUnknown: true });
 });
+
+test.each(["status", "header"] as const)(
+  "a former disk waits while the %s of a possible overlay is unknown",
+  (silent) => {
+    const why = "the storage of its disk /former does not respond";
+    expect(judge({ formerMs: 1, silent }).added).toEqual({ why, isUnknown: true });
+    expect(judge({ formerMs: 1, silent, formerDisks: ["/former"] }).added).toBeUndefined();
+  },
+);
 
 test.each<World>([{ planned: ["/a"] }, { off: "wanted" }])("the forecast leaves the disk to the start: %j", (world) => {
   expect(judge({ ...world, isCut: true }).forecast).toBeUndefined();
