@@ -2,7 +2,7 @@
 import { stoppedOf } from "@berth/fleet/membership/stops";
 import type { GuestCommand } from "../commands/command-table.ts";
 import type { Command } from "../operations/command-table.ts";
-import { jobOperatorPrefix, shortId } from "../status/items/job-items.ts";
+import { jobOperator } from "../status/items/job-items.ts";
 import { RefusedRequest } from "./api-failure.ts";
 import type { RouteContext } from "./route.ts";
 
@@ -26,7 +26,7 @@ export function requireAllowed({ granted, agent }: RouteContext, command: Comman
   // Lifting or replacing the stop of a restore or a revert would end that job, which the help desk may not cancel.
   const snapshot = agent.snapshot();
   const { by = "" } = stoppedOf(snapshot, command.guest) ?? {};
-  if (snapshot.jobs?.some((job) => by.startsWith(jobOperatorPrefix + shortId(job))))
+  if (snapshot.jobs?.some((job) => by.startsWith(jobOperator(job))))
     throw new RefusedRequest(403, "NOT_AUTHORISED", `${command.guest} is stopped by ${by}`, {
       remedy: "Wait until `berth get jobs` shows that the job has ended. If it has failed, ask an administrator.",
     });

@@ -1,5 +1,5 @@
 import type { AgentClient } from "@berth/agent/api/client";
-import { jobOperatorPrefix, shortId } from "@berth/agent/status/items/job-items";
+import { jobOperator } from "@berth/agent/status/items/job-items";
 import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
@@ -141,8 +141,7 @@ export async function awaitStart(
   client: AgentClient,
   session: Session,
 ): Promise<void> {
-  const isStopped = ({ stopped }: GuestItem) =>
-    stopped !== undefined && !stopped.by.startsWith(jobOperatorPrefix + shortId({ id }));
+  const isStopped = ({ stopped }: GuestItem) => stopped !== undefined && !stopped.by.startsWith(jobOperator({ id }));
   const isDone = (copies: readonly GuestItem[]) =>
     copies.some(isUp) || copies.some(isStopped) || whyKeptDown(copies) !== undefined;
   const timeoutSeconds = parsePeriod("--timeout", timeout);

@@ -9,7 +9,7 @@ import { disksOf } from "../written-disks.ts";
 import { baseOfAnother, type DependentPorts } from "./base-of-another.ts";
 import { type ChainPorts, overlaysOf, silentStorage } from "./chain-check.ts";
 import { type CopyPorts, copyObstacle } from "./copy-check.ts";
-import { spellingsOf } from "./new-disks.ts";
+import { aliasesOf } from "./new-disks.ts";
 
 type Ports = ChainPorts & CopyPorts & DependentPorts & { readonly records: Pick<RecordStore, "guests"> };
 
@@ -59,7 +59,7 @@ export function* withheldDiskObstacle(
 /** The writer's lock would keep the overlay from being opened, or the overlay would keep a stopped writer off. */
 function* writtenBase(ports: Ports, overlay: string): Task<string | undefined> {
   for (const base of (yield* ports.backingChain(overlay)) ?? []) {
-    const paths = yield* spellingsOf(ports, undefined, base);
+    const paths = yield* aliasesOf(ports, undefined, base);
     const writer = ports.records.guests.find((guest) => {
       const { extension, disks = [] } = meantRecord(ports, guest) ?? {};
       const hasBase = disks.some(({ source }) => paths.includes(source.place));

@@ -6,7 +6,7 @@ import type { RecordStore } from "../record-store.ts";
 import { idOf, type StoredRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
-import { type LinkPorts, spellingsOf } from "./new-disks.ts";
+import { aliasesOf, type LinkPorts } from "./new-disks.ts";
 
 export interface DependentPorts extends LinkPorts, MeaningPorts, Pick<DiskPorts, "inspectDisks"> {
   readonly records: MeaningPorts["records"] & Pick<RecordStore, "backedBy" | "isDiskOfAnother">;
@@ -21,7 +21,7 @@ export function* baseOfAnother(ports: DependentPorts, guest: GuestId, xml: strin
     guestsOfUuid(ports, other.uuid).some(({ record, state }) => record === other && state !== "deleted");
   const places: string[] = [];
   for (const { source } of disksOf(xml).filter((disk) => !continued.includes(disk.source.place))) {
-    const [, target] = yield* spellingsOf(ports, own, source.place);
+    const [, target] = yield* aliasesOf(ports, own, source.place);
     // The claim of a disk on a share knows only its path.
     if (target !== undefined && ports.records.isDiskOfAnother(target, guest))
       return `its disk ${source.place} is a link to ${target}, which is the disk of another guest`;

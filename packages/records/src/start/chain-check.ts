@@ -8,7 +8,7 @@ import type { StateRecord, StoredRecord } from "../state-record.ts";
 import { all, type Task } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { belowOverlay } from "./data-check.ts";
-import { formerOverlays, type LinkPorts, type OverlaySearch, spellingsOf } from "./new-disks.ts";
+import { aliasesOf, formerOverlays, type LinkPorts, type OverlaySearch } from "./new-disks.ts";
 import { outdatedCopy } from "./outdated-copy.ts";
 
 export type KnownPaths = Pick<ReadonlySet<string>, "has">;
@@ -139,7 +139,7 @@ export function* overlaysOf(
   known: KnownPaths,
 ): Task<OverlaySearch> {
   const overlays = new Set<string>();
-  for (const path of yield* spellingsOf(ports, record, disk)) {
+  for (const path of yield* aliasesOf(ports, record, disk)) {
     const newer = yield* newerOverlays(ports, record, path, known);
     if (newer === undefined) return { unreadable: disk };
     const former = yield* formerOverlays(ports, record, path);

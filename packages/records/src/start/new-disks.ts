@@ -1,4 +1,4 @@
-/** What only a disk needs that the guest has not had in its last run. */
+/** Finds the aliases and overlays of a disk that the guest did not have in its last run. */
 import { sourceAt } from "../disks.ts";
 import type { DiskPorts } from "../ports.ts";
 import type { StateRecord } from "../state-record.ts";
@@ -16,7 +16,7 @@ const isNew = (record: StateRecord | undefined, path: string) =>
   path.startsWith("/") && record?.disks.some(({ source }) => source.place === path) !== true;
 
 /** Returns the path and, for a new disk behind a link, the link's target, since others may know it by either. */
-export function* spellingsOf(ports: LinkPorts, record: StateRecord | undefined, path: string): Task<readonly string[]> {
+export function* aliasesOf(ports: LinkPorts, record: StateRecord | undefined, path: string): Task<readonly string[]> {
   const real = ports.realPath !== undefined && isNew(record, path) ? yield* ports.realPath(path) : undefined;
   return [...new Set([path, real ?? path])];
 }

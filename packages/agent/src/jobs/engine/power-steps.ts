@@ -3,7 +3,7 @@ import { stoppedOf, stoppedText } from "@berth/fleet/membership/stops";
 import { shutdownTimeoutOf } from "@berth/model";
 import type { FleetAccess } from "../../commands/fleet-access.ts";
 import { refusal } from "../../operations/host-checks.ts";
-import { jobOperatorPrefix, shortId } from "../../status/items/job-items.ts";
+import { jobOperator } from "../../status/items/job-items.ts";
 import { asPassing } from "./job-schema.ts";
 import type { JobTurn, StepHandler } from "./job-turn.ts";
 
@@ -14,7 +14,7 @@ export function powerSteps(fleet: FleetAccess): Record<"stop" | "start", StepHan
   /** A stop by an operator is neither replaced nor lifted, but returned. */
   const order = async (kind: "stop" | "start", { job, guest }: JobTurn) => {
     // Registers keep only the first 40 characters of the name.
-    const mark = jobOperatorPrefix + shortId(job);
+    const mark = jobOperator(job);
     const stopped = stoppedOf(await fleet.snapshot(), guest);
     if (stopped !== undefined && !stopped.by.startsWith(mark)) return stopped;
     await fleet.operate({ command: { kind, guest, operator: `${mark} of ${job.operator}`.slice(0, 256) } });

@@ -49,5 +49,9 @@ export function isUnderWay({ state }: JobItem): boolean {
   return state === "running" || state === "waiting";
 }
 
-/** A stop that a job has ordered names this and the job's short id as its operator. */
 export const jobOperatorPrefix = "job ";
+
+/** The operator of a stop that the job has ordered begins with this. */
+export function jobOperator(job: { readonly id: string }): string {
+  return jobOperatorPrefix + shortId(job);
+}
