@@ -51,7 +51,18 @@ describe.each(["lease", "gossip"])("with guests in %s mode", (mode) => {
 
     for (const host of ["h1", "h2"]) await upgrade(host, thisCheckout);
     await expect.poll(() => berth("h1", "status"), waitOptions).toContain("h3 gets no votes, leases or commands");
-    expect(() => berth("h1", "confirm-dead", "h3", "--i-have-fenced", "h3", "--operator", "ops")).toThrow("not dead");
+    // While h2 restarts, h1 keeps its lease over UDP, and refuses for that reason instead.
+    const answers: string[] = [];
+    const confirmDead = () => {
+      try {
+        answers.push(berth("h1", "confirm-dead", "h3", "--i-have-fenced", "h3", "--operator", "ops"));
+      } catch (error) {
+        answers.push(String(error));
+      }
+      return answers.at(-1);
+    };
+    await expect.poll(confirmDead, waitOptions).toContain("not dead");
+    expect(answers.filter((answer) => !answer.includes("REFUSED"))).toEqual([]);
     if (mode === "lease") {
       await expect.poll(() => [...executing("h1"), ...executing("h2")].sort(), waitOptions).toEqual(guests);
     } else {
