@@ -2,6 +2,7 @@
  * Runs the dead-man under its shipped unit, with QEMU processes on the kernel's NFS and iSCSI clients. The test writes
  * the agent's files. There is no libvirt, so no suspend returns, as when the storage hangs.
  */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { DeadManFeed, HoldbackState } from "@berth/claims";
@@ -13,6 +14,7 @@ import { fleetConfig, uuidOf } from "../support/fleet/fleet-policy.ts";
 import { Installation, startService } from "./lab/hypervisor.ts";
 import { loginIscsi } from "./lab/iscsi.ts";
 import { Lab } from "./lab/lab.ts";
+import { feederScript } from "./lab/lab-fleet.ts";
 import { startLioTarget } from "./lab/lio.ts";
 import type { Machine } from "./lab/machine.ts";
 import { mountNfs, nfsExport, startNfsServer } from "./lab/nfs.ts";
@@ -46,7 +48,7 @@ beforeAll(async () => {
     while :; do
       if read -r -N 1 -t 3 -u 3 byte; then last=$byte; elif [ $last != V ]; then : >${host.directory}/reset; fi
     done) &
-    nice -n -20 ${berth.directory}/deploy/feed-watchdog.sh /run/berth berth-dead-man &`);
+    ${feederScript(`${berth.directory}/deploy`)}`);
   const disks = {
     share: `${mount}/share`,
     san: `${lun},aio=native`,

@@ -74,7 +74,7 @@ export class LabFleet implements AsyncDisposable {
     await machine.run(`
       mkdir -p /run/berth /run/berth-watchdog; mkfifo /run/berth-watchdog/device
       ${deploy}/compose/simulated-watchdog.sh /run/berth-watchdog/device sh -c 'echo o > /proc/sysrq-trigger' &
-      nice -n -20 ${deploy}/feed-watchdog.sh /run/berth berth-dead-man &`);
+      ${feederScript(deploy)}`);
   }
 
   async #configure(machine: Machine, { policy, config = [] }: HostSettings): Promise<void> {
@@ -118,6 +118,15 @@ export class LabFleet implements AsyncDisposable {
   #path(host: HostName, name: string): string {
     return join(this.#lab.directory, host, name);
   }
+}
+
+/**
+ * The feeder gets the real-time priority of its unit, which this kernel grants only in the root cgroup. When the test
+ * machine has stalled a whole lab machine, the feeder thus runs before the simulated device looks again.
+ */
+export function feederScript(deploy: string): string {
+  return `${deploy}/feed-watchdog.sh /run/berth berth-dead-man &
+    echo $! >/sys/fs/cgroup/cgroup.procs; chrt --reset-on-fork --rr --pid 99 $!`;
 }
 
 function hasOwnWatchdog({ config = [] }: HostSettings): boolean {
