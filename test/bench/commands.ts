@@ -60,7 +60,7 @@ async function measureInput(input: Input, only: string | undefined): Promise<Rea
         return {};
       },
     );
-    // The agent verifies each new backup by itself, and meanwhile refuses `berth backup verify`.
+    // The agent verifies each new backup by itself, which must not count toward the next row.
     if (name.startsWith("backup create")) await site.untilVerified();
     timings.set(name, measured);
     process.stderr.write(markdownRow([name, ...interfaces.map((each) => cell(measured[each]))]));

@@ -69,7 +69,7 @@ const traitsOf = (command: GuestCommand) =>
     .steps(command)
     .map((kind) => stepTraits[kind]);
 
-/** Whether the command changes only a promise, so that the CLI waits for the guest's other job instead of failing. */
+/** Whether the command changes at most a promise, so that the CLI waits for a conflicting job instead of failing. */
 export function waitsForOtherJobs(command: GuestCommand): boolean {
   return traitsOf(command).every(({ isPolicyOnly, onlyChecks }) => isPolicyOnly ?? onlyChecks);
 }

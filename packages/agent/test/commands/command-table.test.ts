@@ -36,7 +36,7 @@ const examples: readonly [GuestCommand, string, boolean, boolean][] = [
   [{ kind: "repair-replicas", guest }, "pool repair web1", false, false],
   [{ kind: "verify-replicas", pool: "p" }, "pool verify p", false, false],
   [{ kind: "back-up", guest }, "backup create web1", false, false],
-  [{ kind: "verify-backups" }, "backup verify", false, false],
+  [{ kind: "verify-backups" }, "backup verify", true, false],
   [{ kind: "delete-backups", guest, backups: ["a"] }, "backup delete web1", false, false],
   [{ kind: "test-backup", guest }, "backup test web1", false, false],
   [{ kind: "restore", guest, as: "web2" }, "restore web1 --as web2", false, false],

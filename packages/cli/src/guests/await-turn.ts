@@ -1,5 +1,5 @@
-/** A command that changes only the policy waits for its guest's other job, and is planned once that has ended. */
-import { type GuestCommand, waitsForOtherJobs } from "@berth/agent/commands/command-table";
+/** A command that changes at most the policy waits for its guest's other job, and is planned once that has ended. */
+import { type GuestCommand, guestsOf, waitsForOtherJobs } from "@berth/agent/commands/command-table";
 import { isUnderWay, type JobItem, shortId } from "@berth/agent/status/items/job-items";
 import { AgentError, conditionOf } from "@berth/runtime/agent-error";
 import { connect } from "../core/agent-session.ts";
@@ -67,5 +67,5 @@ function isConflict(error: unknown): boolean {
 /** A repeated deletion follows the job of the first one. */
 function blocks(job: JobItem, command: GuestCommand): boolean {
   if (command.kind === "delete" && job.steps.includes("retire")) return false;
-  return isUnderWay(job) && "guest" in command && job.guests.includes(command.guest ?? "");
+  return isUnderWay(job) && guestsOf(command).some((name) => job.guests.includes(name));
 }

@@ -48,7 +48,7 @@ const traits = {
   "verify-replicas": {},
   /** These two change nothing of a guest, so they never count as begun, and wait whenever they have to yield. */
   "back-up": { runsAnywhere: true },
-  "verify-backups": { runsAnywhere: true },
+  "verify-backups": { onlyChecks: true, runsAnywhere: true },
   "delete-backups": { runsAnywhere: true },
   "test-backup": { runsAnywhere: true },
   /** Checks the state to which an undone restore returns. */
