@@ -3,7 +3,7 @@ import type { HostId } from "../base/types.ts";
 import { decodeGuestAdvert, encodeGuestAdvert } from "../formats/guest-adverts.ts";
 import type { StopOrder } from "../formats/hold-messages.ts";
 import { encodeHostAdvert } from "../formats/host-adverts.ts";
-import type { GossipEntry, GuestAdvert, HostAdvert } from "../formats/messages.ts";
+import { type GossipEntry, type GuestAdvert, guestKey, type HostAdvert } from "../formats/messages.ts";
 import { bareClaim, emptyRegister, type RegisterValue } from "../formats/registers.ts";
 import { isFresh } from "./claiming/copies.ts";
 import { type ControllerContext, memoryLeftKib } from "./context.ts";
@@ -145,10 +145,11 @@ export function hostsRunning(context: ControllerContext, uuid: string, now: Now)
 
 /**
  * An advert sent before its claim passed to another host describes an ended run, until its origin is seen alive again.
+ * In gossip mode the origin must report again, because that host is reachable before its adverts are current.
  */
 function isOutlived({ all, gossip }: ControllerContext, origin: HostId, advert: GuestAdvert): boolean {
   const g = all.get(advert.guest);
-  if (advert.owner !== origin || advert.mode !== "quorum") return false;
+  if (advert.owner !== origin) return false;
   // A witness does not know when the claim passed, so it leaves the alarm about a stale copy to the hypervisors.
   if (g === undefined)
     return gossip.store
@@ -156,5 +157,7 @@ function isOutlived({ all, gossip }: ControllerContext, origin: HostId, advert: 
       .some((other) => other.advert.guest === advert.guest && other.advert.epoch > advert.epoch);
   if (g.known === undefined) return false;
   const isTransferred = g.known.epoch > advert.epoch && g.known.owner !== origin;
-  return isTransferred && (gossip.lastSeenMs(origin) ?? 0) <= g.knownSinceMs;
+  if (advert.mode === "quorum") return isTransferred && (gossip.lastSeenMs(origin) ?? 0) <= g.knownSinceMs;
+  const isEarlier = (gossip.arrivedMs(origin, guestKey(g.guest)) ?? 0) < g.knownSinceMs;
+  return isTransferred && isEarlier && g.promise?.onIsolated.kind !== "run";
 }

@@ -75,3 +75,48 @@ test("more duplicates than one advert can answer all end, and their answers are 
   const tags = entries.flatMap(({ entry: { body } }) => (body?.kind === "host" ? body.matches : []));
   expect(tags.filter((tag) => tag.startsWith("~answer"))).toEqual(["~answers", "~answers"]);
 });
+
+function alarmedHosts(fleet: SmallFleet): readonly HostId[] {
+  const machines = [...fleet.machines.values()];
+  return machines.filter(({ notes }) => notes.some(({ code }) => code === "DUPLICATE_GUEST")).map(({ name }) => name);
+}
+
+test("a guest that has kept running on its isolated host raises an alarm", () => {
+  const fleet = split();
+  heal(fleet);
+  fleet.advance(3_000);
+  expect(alarmedHosts(fleet)).toContain("h1");
+});
+
+/** Isolates the owner of a guest that pauses without a lease, and lets its links return before its gossip does. */
+function failOverAndReturn(hanging: readonly ("suspend" | "kill" | "destroy")[]) {
+  const guests = [promised("g", { mode: "gossip" })];
+  const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], witnesses: ["w"], guests, off: ["w"] });
+  fleet.machine("w").policy = [];
+  fleet.powerOn("w");
+  fleet.advance(20_000);
+  const [owner = ""] = fleet.running("g");
+  for (const kind of hanging) fleet.machine(owner).hanging.add(kind);
+  fleet.machine(owner).isPartitioned = true;
+  fleet.advance(30_000);
+  const running = fleet.running("g");
+  fleet.drop = (from, _to, { kind }) => from === owner && kind.startsWith("gossip");
+  fleet.machine(owner).isPartitioned = false;
+  fleet.advance(2_000);
+  fleet.drop = () => false;
+  fleet.advance(15_000);
+  return { owner, running, alarmed: alarmedHosts(fleet) };
+}
+
+test("the last report of a returning host raises no alarm about a guest that its isolation has paused", () => {
+  const { owner, running, alarmed } = failOverAndReturn([]);
+  expect(running).toHaveLength(1);
+  expect(running).not.toContain(owner);
+  expect(alarmed).toEqual([]);
+});
+
+test("a returning host raises an alarm about a guest that it could not pause", () => {
+  const { owner, running, alarmed } = failOverAndReturn(["suspend", "kill", "destroy"]);
+  expect(running).toHaveLength(2);
+  expect(alarmed).toContain(owner);
+});
