@@ -74,6 +74,18 @@ describe("findings", () => {
     expect(codes({ hosts: five, voters: five, silent: { h5: 300 } })).not.toContain("NO_SPARE_VOTER today");
   });
 
+  it("does not count a reachable voter that has a new store until it has its new vote", () => {
+    const { members } = buildSnapshot(three);
+    const renewed = members.members.map((each) => (each.hostId === "h3" ? { ...each, disk: "new" } : each));
+    expect(findings({ change: { members: { ...members, members: renewed } } })).toMatchObject([
+      {
+        code: "NO_SPARE_VOTER",
+        lines: ["h3 waits for a new vote: 2 of 3 voters are left, and 2 are needed"],
+        what_to_do: expect.stringContaining("Keep the other voters running"),
+      },
+    ]);
+  });
+
   it("notes the single voter of a two-host fleet, which still counts as healthy", () => {
     const [only, ...rest] = findings({ hosts: ["h1", "h2"], voters: ["h1"], guests: { web1: "h1" } });
     expect(rest).toEqual([]);

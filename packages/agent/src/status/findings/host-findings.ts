@@ -11,6 +11,8 @@ const aloneSeconds = 15;
 const peerReportSeconds = 15;
 /** Names the procedure instead of its command, which is unsafe while the lost voters may be running. */
 const lostQuorumRemedy = "If the other voters are permanently lost, follow docs/failures.md#quorum-is-lost.";
+const awaitNewVote =
+  "Keep the other voters running. A host with the fleet key changes the voters, which can take a minute and waits for the end of any hold.";
 
 export const restoreConnection =
   "Allow TCP on the agent's port (7946 unless configured otherwise), and check that the agent responds. No guest fails over while its host keeps its lease.";
@@ -41,14 +43,19 @@ export function noLease({ status }: FindingInput): FindingResult | undefined {
 }
 
 export function noSpareVoter({ status }: FindingInput): FindingResult | undefined {
-  const { voters = [], voters_needed: needed } = status.lease;
+  const { voters = [], voters_needed: needed, voters_without_vote: withoutVote = [] } = status.lease;
   const lost = status.hosts
     .filter(({ name, state }) => voters.includes(name) && state !== "up")
     .map(({ name }) => name);
-  const reachable = voters.length - lost.length;
-  if (lost.length === 0) return oneVoter({ status, guests: [] });
+  const waiting = withoutVote.filter((name) => !lost.includes(name));
+  const reachable = voters.length - lost.length - waiting.length;
+  if (reachable === voters.length) return oneVoter({ status, guests: [] });
   if (reachable > needed) return undefined;
-  const count = `${listed(lost)} ${verb(lost, "is", "are")} unreachable: ${reachable} of ${formatCount(voters.length, "voter")} ${reachable === 1 ? "is" : "are"} left, and ${needed} are needed`;
+  const causes = [
+    ...(lost.length > 0 ? [`${listed(lost)} ${verb(lost, "is", "are")} unreachable`] : []),
+    ...(waiting.length > 0 ? [`${listed(waiting)} ${verb(waiting, "waits", "wait")} for a new vote`] : []),
+  ];
+  const count = `${causes.join(", and ")}: ${reachable} of ${formatCount(voters.length, "voter")} ${reachable === 1 ? "is" : "are"} left, and ${needed} are needed`;
   if (reachable < needed && status.holds?.some(({ subject }) => subject === "fleet") === true)
     return { headline: "No quorum: guests run until the hold ends", lines: [count] };
   // Without a quorum, a host with guests reports NO_LEASE. A witness needs no lease, so it reports the loss here.
@@ -61,7 +68,11 @@ export function noSpareVoter({ status }: FindingInput): FindingResult | undefine
           level: "now",
           what_to_do: `Check the network of ${status.host}, or bring a voter back. ${lostQuorumRemedy}`,
         };
-  return { headline: "One more voter failure would lose quorum", lines: [count] };
+  return {
+    headline: "One more voter failure would lose quorum",
+    lines: [count],
+    ...(lost.length === 0 && { what_to_do: awaitNewVote }),
+  };
 }
 
 /** Notes that a fleet of two hosts has a single voter. That is a permanent condition, so it is only informational. */

@@ -145,6 +145,8 @@ export interface StatusItem extends SiteStatus {
     readonly voters_needed: number;
     readonly voters_total: number;
     readonly voters?: readonly string[];
+    /** The voters whose vote belongs to a store that they no longer have. Absent if there are none. */
+    readonly voters_without_vote?: readonly string[];
     /** The voters that answer this host's ballots slowly. Absent if there are none. */
     readonly slow_voters?: readonly { readonly host: string; readonly answer_seconds: number }[];
     readonly config_number: number;

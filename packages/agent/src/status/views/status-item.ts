@@ -95,6 +95,9 @@ function leaseOf(snapshot: AgentSnapshot): StatusItem["lease"] {
     host,
     answer_seconds: Math.round(answerMs / 100) / 10,
   }));
+  const withoutVote = config.voters
+    .filter(({ host, voter }) => snapshot.members.members.some(({ hostId, disk }) => hostId === host && disk !== voter))
+    .map(({ host }) => host);
   return {
     held: leaseRemainingMs > 0,
     remaining_seconds: Math.round(leaseRemainingMs / 100) / 10,
@@ -103,6 +106,7 @@ function leaseOf(snapshot: AgentSnapshot): StatusItem["lease"] {
     voters_needed: votersNeeded,
     voters_total: config.voters.length,
     voters: config.voters.map(({ host }) => host),
+    ...(withoutVote.length > 0 && { voters_without_vote: withoutVote }),
     ...(slow.length > 0 && { slow_voters: slow }),
     config_number: config.number,
     profile: config.profile.name,
