@@ -30,7 +30,7 @@ export function recordedOperations(snapshot: () => AgentSnapshot, stateDir: stri
         members: () => [],
         onNotice: () => () => {},
       },
-      ownership: { standing: () => ({}) },
+      ownership: { stops: () => ({}) },
       hypervisors: { of: async () => ({}) },
       startCheck: { accept: () => {} },
       eventLog: { write: () => {} },

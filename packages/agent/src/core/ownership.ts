@@ -26,9 +26,13 @@ export class Ownership {
     return this.#machine.mayRunGuests(host, inc, this.#clock.now());
   }
 
-  /** Cheaper than `view` because it omits the guests. */
+  /** Cheaper than `view` because it omits the guests and their stop orders. */
   standing() {
     return this.#machine.summary(this.#clock.now());
+  }
+
+  stops(guest?: GuestId) {
+    return this.#machine.stops(this.#clock.now(), guest);
   }
 
   view(scope?: "owned") {

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { type GuestId, type HostSummary, type LogEvent, stopCommandMs } from "@berth/claims";
+import { type GuestId, type HostView, type LogEvent, stopCommandMs } from "@berth/claims";
 import type { Hypervisor } from "@berth/drivers/hypervisor";
 import { lastStopOrder, stopOutcome } from "@berth/fleet/membership/stops";
 import type { RebootCommand } from "@berth/p2p/agent-notice";
@@ -7,7 +7,7 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 
 export interface GuestPowerDependencies {
   readonly eventLog: { write(event: LogEvent): void };
-  readonly ownership: { standing(): Pick<HostSummary, "stops"> };
+  readonly ownership: { stops(guest: GuestId): Pick<HostView, "stops"> };
   readonly hypervisors: { of(guest: GuestId): Promise<Pick<Hypervisor, "reboot">> };
 }
 
@@ -38,19 +38,19 @@ export async function rebootGuest(
 
 /** Resolves when a majority of the voters has persisted this host's latest stop order. @throws AgentError */
 export async function awaitStopOrder({ ownership }: GuestPowerDependencies, guest: GuestId): Promise<void> {
-  const issued = lastStopOrder(ownership.standing(), guest);
+  const issued = lastStopOrder(ownership.stops(guest), guest);
   for (
     const endMs = performance.now() + stopCommandMs;
     issued && performance.now() < endMs;
     await delay(confirmPollMs)
   ) {
-    const standing = ownership.standing();
-    const outcome = stopOutcome(standing, issued);
+    const known = ownership.stops(guest);
+    const outcome = stopOutcome(known, issued);
     if (outcome === "confirmed") return;
     if (outcome === "replaced")
       throw new AgentError(
         "OPERATION_FAILED",
-        `a later command of ${lastStopOrder(standing, guest)?.by} about ${guest} has replaced this one`,
+        `a later command of ${lastStopOrder(known, guest)?.by} about ${guest} has replaced this one`,
         {
           remedy: "check `berth get guests`, and repeat the command if it is still wanted",
         },

@@ -48,8 +48,10 @@ export interface Host {
   /** Returns a snapshot for `berth status` and the planner. Cheap and free of side effects. */
   view(now: Now, scope?: "owned"): HostView;
   owns(guest: GuestId): boolean;
-  /** Returns the view without its guests, which is cheap enough to call many times a second with a thousand guests. */
+  /** Returns the part of the view that does not grow with the guests, and can be read many times a second. */
   summary(now: Now): HostSummary;
+  /** Returns the view's stop orders, or only that of one guest. */
+  stops(now: Now, guest?: GuestId): Pick<HostView, "stops">;
   guest(guest: GuestId): GuestView | undefined;
   /**
    * Returns the other machine that may still run the guest, whether or not it is reachable.
@@ -77,7 +79,7 @@ export interface Host {
   advertsOf(guest: GuestId): ReadonlyMap<HostId, GuestAdvert>;
 }
 
-export type HostSummary = Omit<HostView, "guests">;
+export type HostSummary = Omit<HostView, "guests" | "stops">;
 
 export interface ReceivedEntry {
   readonly entry: GossipEntry;

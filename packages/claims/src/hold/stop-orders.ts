@@ -217,13 +217,14 @@ function isTimed({ untilMs }: TrackedOrder): boolean {
   return untilMs > 0 && Number.isFinite(untilMs);
 }
 
-function toTracked({ remainingMs = Number.POSITIVE_INFINITY, ...order }: StopOrder, now: Now): TrackedOrder {
-  return { ...order, untilMs: remainingMs > 0 ? now.bootMs + remainingMs : 0 };
+/** Runs for every order of every hold message, where a spread would be several times as costly. */
+function toTracked({ guest, serial, by, remainingMs = Number.POSITIVE_INFINITY }: StopOrder, now: Now): TrackedOrder {
+  return { guest, serial, by, untilMs: remainingMs > 0 ? now.bootMs + remainingMs : 0 };
 }
 
-function toOrder({ untilMs, ...order }: TrackedOrder, now: Now): StopOrder {
-  if (!Number.isFinite(untilMs)) return order;
-  return { ...order, remainingMs: untilMs === 0 ? 0 : Math.max(1, untilMs - now.bootMs) };
+function toOrder({ guest, serial, by, untilMs }: TrackedOrder, now: Now): StopOrder {
+  if (!Number.isFinite(untilMs)) return { guest, serial, by };
+  return { guest, serial, by, remainingMs: untilMs === 0 ? 0 : Math.max(1, untilMs - now.bootMs) };
 }
 
 /** For the same serial, the shorter remaining time wins, because a host that was off has not counted that time. */

@@ -49,7 +49,7 @@ import { registersAfterReset, unreportedSurvivor } from "./fleet-pins.ts";
 import { onConfigChange, onLeasesExtended, onMessage } from "./on-message.ts";
 import { StandbyGuests } from "./standby-guests.ts";
 import { type AgentRunDependencies, noBoot, startAgentRun } from "./start-agent-run.ts";
-import { guestView, hostSummary, hostView } from "./view.ts";
+import { guestView, hostSummary, hostView, stopsView } from "./view.ts";
 
 /** Far above what 10,000 guests need. Exceeding it throws: a crashed agent is restarted, a spinning one is not. */
 const roundsMax = 10_000;
@@ -101,6 +101,10 @@ export class HostMachine implements Host {
 
   summary(now: Now): HostSummary {
     return hostSummary(this.#started, now);
+  }
+
+  stops(now: Now, guest?: GuestId): Pick<HostView, "stops"> {
+    return stopsView(this.#started, now, guest);
   }
 
   guest(guest: GuestId): GuestView | undefined {

@@ -2,7 +2,7 @@ import type { BallotsView, GuestView, HostSummary, HostView } from "../base/host
 import { majority } from "../base/quorum.ts";
 import type { Now } from "../base/time.ts";
 import { bothPassed } from "../base/time.ts";
-import type { ClaimValue } from "../base/types.ts";
+import type { ClaimValue, GuestId } from "../base/types.ts";
 import type { StopOrder } from "../formats/hold-messages.ts";
 import { decodeSubject, isAnnouncement, slotRegister } from "../formats/orders.ts";
 import { encodeRegister, type RegisterValue } from "../formats/registers.ts";
@@ -106,7 +106,7 @@ export function hostView(agentRun: AgentRun, now: Now, scope?: "owned"): HostVie
     const time = shutdownTime(agentRun.guests.context, g, now);
     return time === undefined ? view : { ...view, reason: `${view.reason}; ${time}` };
   });
-  return { ...hostSummary(agentRun, now), guests };
+  return { ...hostSummary(agentRun, now), ...stopsView(agentRun, now), guests };
 }
 
 /** Says how long a guest that was asked to shut down may still take; undefined for any other guest. */
@@ -138,7 +138,6 @@ export function hostSummary(agentRun: AgentRun, now: Now): HostSummary {
         isSettled: longLease.isSettled && (!agentRun.here.switchingOff || isSwitchedOff(agentRun.guests.context)),
       },
     }),
-    ...stopsView(agentRun, now),
     ...siteView(agentRun, now),
     ...(!agentRun.grace.mayStop(now) && { preparesRestart: true }),
     ...(agentRun.here.draining && { drainTerms: agentRun.here.drainTerms }),
@@ -181,12 +180,13 @@ function siteView(
 }
 
 /** A command whose ballot is still open is listed in place of the guest's order. */
-function stopsView(agentRun: AgentRun, now: Now): Pick<HostSummary, "stops"> {
+export function stopsView(agentRun: AgentRun, now: Now, only?: GuestId): Pick<HostView, "stops"> {
   const { holds, stopCommands, membership, guests } = agentRun;
   const [{ stops }, { pending }] = [holds, stopCommands];
   if (stops.isEmpty && pending.length === 0) return {};
   const commanded = new Set(pending.map(({ guest }) => guest));
-  const chosen = stops.list(now).filter(({ guest }) => !commanded.has(guest));
+  const known = only === undefined ? stops.list(now) : [stops.latest(only, undefined, now) ?? []].flat();
+  const chosen = known.filter(({ guest }) => !commanded.has(guest));
   // A stop is also kept in each voter's own list, which reports only the newest. It counts once enough lists have it.
   const isConfirmed = (order: StopOrder) =>
     stops.overflow(order.guest) !== undefined ||
@@ -195,6 +195,6 @@ function stopsView(agentRun: AgentRun, now: Now): Pick<HostSummary, "stops"> {
     stops: [
       ...pending.map((order) => ({ ...order, isConfirmed: false })),
       ...chosen.map((order) => ({ ...order, isConfirmed: isConfirmed(order) })),
-    ].filter(({ guest }) => guest !== slotRegister),
+    ].filter(({ guest }) => guest !== slotRegister && guest === (only ?? guest)),
   };
 }

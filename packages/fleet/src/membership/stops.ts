@@ -1,8 +1,8 @@
-import type { GuestId, GuestView, HostSummary } from "@berth/claims";
+import type { GuestId, GuestView, HostView } from "@berth/claims";
 import { guestWord } from "@berth/model";
 
-type StopState = Pick<HostSummary, "stops">;
-export type KnownStop = NonNullable<HostSummary["stops"]>[number];
+type StopState = Pick<HostView, "stops">;
+export type KnownStop = NonNullable<HostView["stops"]>[number];
 
 export interface Stopped {
   readonly by: string;

@@ -103,6 +103,7 @@ function counted(core: Host, count: IdleCount): Host {
     view: (now) => core.view(now),
     owns: (guest) => core.owns(guest),
     summary: (now) => core.summary(now),
+    stops: (now, guest) => core.stops(now, guest),
     placementSnapshot: (now) => core.placementSnapshot(now),
     refusesArrival: (guest, from, now) => core.refusesArrival(guest, from, now),
     refusesExecution: (guest, now) => core.refusesExecution(guest, now),

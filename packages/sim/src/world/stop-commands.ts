@@ -39,7 +39,7 @@ export class StopCommands {
     if (plan === undefined || agent === undefined) fleet.oracle.stops.refused(request);
     else if (plan.steps.length === 0) fleet.oracle.stops.answered(request, true);
     else {
-      const issued = lastStopOrder(agent.core.summary(machine.now()), guest);
+      const issued = lastStopOrder(agent.core.stops(machine.now(), guest), guest);
       if (this.#pending.push({ request, machine, agent, issued }) === 1) this.#pollLater();
     }
   }
@@ -52,11 +52,11 @@ export class StopCommands {
     const fleet = this.#fleet;
     const unanswered: Pending[] = [];
     for (const [machine, commands] of Map.groupBy(this.#pending, (pending) => pending.machine)) {
-      const summary = machine.isResponsive ? machine.agent?.core.summary(machine.now()) : undefined;
+      const known = machine.isResponsive ? machine.agent?.core.stops(machine.now()) : undefined;
       for (const pending of commands) {
         const { request, agent, issued } = pending;
         const isLost = !agent.alive || issued === undefined;
-        const outcome = isLost ? "lost" : summary === undefined ? "pending" : stopOutcome(summary, issued);
+        const outcome = isLost ? "lost" : known === undefined ? "pending" : stopOutcome(known, issued);
         const isConfirmed = outcome === "confirmed";
         if (outcome === "pending" && fleet.queue.nowMs < request.askedMs + stopCommandMs) {
           unanswered.push(pending);

@@ -73,7 +73,7 @@ export class HostBackups implements Service {
         nowMs: Date.now(),
         configFile,
         followsPush: typeof readFollowed(home.stateDir)?.path === "string",
-        stops: ownership.standing().stops ?? [],
+        stops: ownership.stops().stops ?? [],
       });
       const text = JSON.stringify(files);
       outcome.digest = hash("sha256", text);
