@@ -10,6 +10,7 @@ import type { GuestId, GuestObservation, HostId, PromisedGuest } from "../base/t
 import { diskRequestOf, type Intent, type Outcome } from "../claimant/proposal.ts";
 import { type ResourceId, resourcesOf } from "../claimant/resource-claims.ts";
 import type { GossipEntry } from "../formats/messages.ts";
+import { slotRegister } from "../formats/orders.ts";
 import type { DurableRecord } from "../formats/records.ts";
 import { Advertiser } from "./advertiser.ts";
 import { noteOwner } from "./claiming/first-claim.ts";
@@ -154,9 +155,17 @@ export class GuestController {
     }
   }
 
-  /** Applies changed stop orders. Cheap if there are no changes. */
+  /** Applies changed stop orders, and evaluates only their guests again. */
   applyStops(): void {
-    if (!this.#promises.applyStops()) return;
+    const { all, holds, touch } = this.context;
+    const changed = holds.stops.takeChangedOrders();
+    if (changed.size === 0) return;
+    this.#promises.applyStops(changed);
+    // The maintenance slot is stored as a stop order, and may concern any guest.
+    for (const g of changed.has(slotRegister) ? all.values() : [...changed].flatMap((guest) => all.get(guest) ?? [])) {
+      if (g.claim.is !== "owned") allowProposal(g);
+      touch(g);
+    }
     this.feedDirty = true;
     this.hostDirty = true;
   }

@@ -20,7 +20,6 @@ export class Promises {
   readonly #everPromised = new Set<GuestId>();
   /** The promises as policy states them, without stop orders applied. */
   #promised: readonly PromisedGuest[] = [];
-  #stopsVersion = 0;
   #hasChanged = false;
 
   constructor(context: ControllerContext, deletions: Deletions) {
@@ -80,19 +79,16 @@ export class Promises {
     return isAbsent && isOwned && g.reasonCode === undefined && this.#deletions.stageOf(g.guest) === undefined;
   }
 
-  /** Applies stop orders that began or ended. Returns false if nothing changed. */
-  applyStops(): boolean {
-    const { all, holds, touch } = this.#context;
-    if (holds.stops.version === this.#stopsVersion) return false;
-    this.#stopsVersion = holds.stops.version;
-    for (const promised of this.#promised) {
+  /** Applies the stop orders of these guests, which may have begun or ended. */
+  applyStops(changed: ReadonlySet<GuestId>): void {
+    const { all, touch } = this.#context;
+    for (const promised of this.#promised.filter(({ guest }) => changed.has(guest))) {
       const [g, promise] = [all.get(promised.guest), this.#withStop(promised)];
       if (g === undefined || g.promise?.stoppedBy === promise.stoppedBy) continue;
       acceptPromise(g, promise);
       forgetFailures(g);
       touch(g);
     }
-    return true;
   }
 
   #withStop(promise: PromisedGuest): PromisedGuest {

@@ -40,6 +40,7 @@ export class LongLease {
   /** The voters that have granted the current request. */
   readonly #agreed = new Map<VoterId, { readonly withholdsLeases: boolean }>();
   #wanted: readonly (number | boolean)[] = [];
+  #stopsVersion = 0;
   #lastAttempt = 0;
   #isGranted = false;
   #isGivenBack = false;
@@ -72,15 +73,17 @@ export class LongLease {
     this.#isGivenBack = true;
   }
 
-  /** Returns true if something changed that requires the guests to be evaluated again. */
+  /** Returns true if something changed that requires all guests to be evaluated again, which no stop order does. */
   tick(now: Now): boolean {
     const { self, hypervisor, holds, holder, membership, rules } = this.#deps;
     if (holds.isEmpty) return false;
     holds.tick(now);
-    const wanted = [holds.version, holder.identity.inc, membership.config.number, this.#isGivenBack, this.ownUntilMs];
+    const holdsVersion = holds.version - holds.stops.version;
+    const wanted = [holdsVersion, holder.identity.inc, membership.config.number, this.#isGivenBack, this.ownUntilMs];
     const isNew = wanted.some((part, index) => part !== this.#wanted[index]);
-    if (isNew) {
+    if (isNew || holds.stops.version !== this.#stopsVersion) {
       this.#wanted = wanted;
+      this.#stopsVersion = holds.stops.version;
       this.#attempts.clear();
       this.#agreed.clear();
       this.#isGranted = false;

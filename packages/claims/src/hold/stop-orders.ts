@@ -29,6 +29,7 @@ export class StopOrders {
   /** The orders that hold messages carry. */
   #newest: ReadonlyMap<GuestId, TrackedOrder> = new Map();
   #changedAdverts = new Set<GuestId>();
+  #changedOrders = new Set<GuestId>();
   /** The serials that each voter last reported from its disk. */
   readonly #reported = new Map<VoterId, ReadonlyMap<GuestId, number>>();
   /** The time of the last tick. Counting from an earlier time only overstates the remaining times. */
@@ -116,6 +117,13 @@ export class StopOrders {
     return changed;
   }
 
+  /** Returns the guests whose order has changed or was deleted since the last call. */
+  takeChangedOrders(): ReadonlySet<GuestId> {
+    const changed = this.#changedOrders;
+    if (changed.size > 0) this.#changedOrders = new Set();
+    return changed;
+  }
+
   /** Whether the sender of `orders` has every order that a hold message would tell it. */
   isKnownFrom(orders: readonly StopOrder[] = []): boolean {
     const theirs = new Map(orders.map((order) => [order.guest, order]));
@@ -138,7 +146,9 @@ export class StopOrders {
   /** Deletes the orders of guests that every member has forgotten. */
   forget(guests: readonly { readonly guest: GuestId }[], now: Now): void {
     for (const { guest } of guests) this.#commanded.delete(guest);
-    if (guests.filter(({ guest }) => this.#orders.delete(guest)).length === 0) return;
+    const deleted = guests.filter(({ guest }) => this.#orders.delete(guest));
+    if (deleted.length === 0) return;
+    for (const { guest } of deleted) this.#changedOrders.add(guest);
     this.version += 1;
     this.#change([], now);
   }
@@ -190,6 +200,7 @@ export class StopOrders {
 
   #announce({ guest, serial, by, untilMs }: TrackedOrder, before: TrackedOrder | undefined): void {
     this.version += 1;
+    this.#changedOrders.add(guest);
     if (guest === slotRegister) return;
     if (untilMs > 0 && serial !== before?.serial)
       this.#outbox.log({ level: "info", code: "STOP_BEGINS", guest, text: `${guest} is stopped by ${by}` });

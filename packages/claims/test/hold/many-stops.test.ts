@@ -1,4 +1,5 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { WorkQueue } from "../../src/guests/work-queue.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";
 
@@ -23,4 +24,17 @@ test("the summary has no stop orders, and that of one guest can be read without 
   expect(stopsOf("g3")).toEqual([]);
   expect(fleet.view("h1")?.stops).toHaveLength(3);
   expect(agent?.summary(fleet.now())).not.toHaveProperty("stops");
+});
+
+test("a stop does not evaluate the other guests", () => {
+  const { fleet, stop } = runningFleet(30);
+  stop("g0");
+  fleet.advance(5_000);
+  const evaluate = vi.spyOn(WorkQueue.prototype, "evaluate");
+  onTestFinished(() => evaluate.mockRestore());
+  stop("g1");
+  fleet.advance(100);
+  expect(fleet.view("h3")?.stops).toHaveLength(2);
+  // The periodic sweep evaluates a few of them meanwhile.
+  expect(new Set(evaluate.mock.calls.map(([guest]) => guest)).size).toBeLessThan(20);
 });
