@@ -29,6 +29,7 @@ export class StopOrders {
   /** The orders that hold messages carry. */
   #newest: ReadonlyMap<GuestId, TrackedOrder> = new Map();
   #changedAdverts = new Set<GuestId>();
+  #changedOrders = new Set<GuestId>();
   /** The serials that each voter last reported from its disk. */
   readonly #reported = new Map<VoterId, ReadonlyMap<GuestId, number>>();
   /** The time of the last tick. Counting from an earlier time only overstates the remaining times. */
@@ -116,6 +117,13 @@ export class StopOrders {
     return changed;
   }
 
+  /** Returns the guests whose order has changed or was deleted since the last call. */
+  takeChangedOrders(): ReadonlySet<GuestId> {
+    const changed = this.#changedOrders;
+    if (changed.size > 0) this.#changedOrders = new Set();
+    return changed;
+  }
+
   /** Whether the sender of `orders` has every order that a hold message would tell it. */
   isKnownFrom(orders: readonly StopOrder[] = []): boolean {
     const theirs = new Map(orders.map((order) => [order.guest, order]));
@@ -138,7 +146,9 @@ export class StopOrders {
   /** Deletes the orders of guests that every member has forgotten. */
   forget(guests: readonly { readonly guest: GuestId }[], now: Now): void {
     for (const { guest } of guests) this.#commanded.delete(guest);
-    if (guests.filter(({ guest }) => this.#orders.delete(guest)).length === 0) return;
+    const deleted = guests.filter(({ guest }) => this.#orders.delete(guest));
+    if (deleted.length === 0) return;
+    for (const { guest } of deleted) this.#changedOrders.add(guest);
     this.version += 1;
     this.#change([], now);
   }
@@ -190,6 +200,7 @@ export class StopOrders {
 
   #announce({ guest, serial, by, untilMs }: TrackedOrder, before: TrackedOrder | undefined): void {
     this.version += 1;
+    this.#changedOrders.add(guest);
     if (guest === slotRegister) return;
     if (untilMs > 0 && serial !== before?.serial)
       this.#outbox.log({ level: "info", code: "STOP_BEGINS", guest, text: `${guest} is stopped by ${by}` });
@@ -217,13 +228,14 @@ function isTimed({ untilMs }: TrackedOrder): boolean {
   return untilMs > 0 && Number.isFinite(untilMs);
 }
 
-function toTracked({ remainingMs = Number.POSITIVE_INFINITY, ...order }: StopOrder, now: Now): TrackedOrder {
-  return { ...order, untilMs: remainingMs > 0 ? now.bootMs + remainingMs : 0 };
+/** Runs for every order of every hold message, where a spread would be several times as costly. */
+function toTracked({ guest, serial, by, remainingMs = Number.POSITIVE_INFINITY }: StopOrder, now: Now): TrackedOrder {
+  return { guest, serial, by, untilMs: remainingMs > 0 ? now.bootMs + remainingMs : 0 };
 }
 
-function toOrder({ untilMs, ...order }: TrackedOrder, now: Now): StopOrder {
-  if (!Number.isFinite(untilMs)) return order;
-  return { ...order, remainingMs: untilMs === 0 ? 0 : Math.max(1, untilMs - now.bootMs) };
+function toOrder({ guest, serial, by, untilMs }: TrackedOrder, now: Now): StopOrder {
+  if (!Number.isFinite(untilMs)) return { guest, serial, by };
+  return { guest, serial, by, remainingMs: untilMs === 0 ? 0 : Math.max(1, untilMs - now.bootMs) };
 }
 
 /** For the same serial, the shorter remaining time wins, because a host that was off has not counted that time. */
