@@ -21,6 +21,8 @@ export interface FoundDisk extends DiskFingerprint {
   readonly path?: string;
   /** The mount point of a file, even of a missing one. */
   readonly mount?: string;
+  /** The number that this host's kernel has given to the file's file system. */
+  readonly device?: string;
   readonly stamp?: FileStamp;
   /** The disk is missing now, but its back end would activate it for a start. */
   readonly awaitsAcquire?: true;
@@ -37,6 +39,15 @@ export function isSameDisk(one: DiskFingerprint, other: DiskFingerprint): boolea
   if (one.ids.some((id) => other.ids.includes(id) && !isWeak(id))) return true;
   // On the NFS server itself the export is a local file system, with the same inode numbers that its clients see.
   return one.shared !== other.shared && one.inode !== undefined && one.inode === other.inode;
+}
+
+/** Whether two paths lead to one image on this host. On a share, only the inode shows that they do so through a link. */
+export function isSameImage(one: FoundDisk | undefined, other: FoundDisk | undefined): boolean {
+  if (one === undefined || other === undefined) return false;
+  const isSameFile = one.device !== undefined && one.device === other.device && one.inode === other.inode;
+  return (
+    isSameFile || (one.path !== undefined && one.path === other.path) || one.ids.some((id) => other.ids.includes(id))
+  );
 }
 
 export function fingerprintOf({ shared, ids, inode }: DiskFingerprint): DiskFingerprint {

@@ -85,6 +85,12 @@ export class RecordStore {
     return this.#with(`base ${path}`);
   }
 
+  /** The paths of the recorded disks and backing images with this inode number, on whichever file system. */
+  pathsWithInode(inode: string): readonly string[] {
+    const images = [...this.#with(`inode ${inode}`), ...this.#displaced].flatMap(imagesOf);
+    return [...new Set(images.filter((image) => image.inode === inode).map(({ path }) => path))];
+  }
+
   withFirmwareAt(path: string): readonly StoredRecord[] {
     return this.#with(`firmware ${path}`);
   }
@@ -242,12 +248,17 @@ export class RecordStore {
   }
 }
 
+function imagesOf({ disks, extension }: StoredRecord) {
+  return [...disks.map(({ source, inode }) => ({ path: source.place, inode })), ...(extension?.bases ?? [])];
+}
+
 function keysOf(record: StoredRecord | undefined): ReadonlySet<string> {
   if (record === undefined) return new Set();
   const { displaced = [], formerNames = [] } = record.extension ?? {};
   return new Set([
     ...record.disks.map(({ source }) => `disk ${source.place}`),
     ...record.disks.flatMap(({ backing }) => backing.map((path) => `base ${path}`)),
+    ...imagesOf(record).flatMap(({ inode }) => (inode === undefined ? [] : `inode ${inode}`)),
     ...record.firmware.map(({ path }) => `firmware ${path}`),
     ...[record, ...displaced].map(({ uuid }) => `uuid ${uuid}`),
     ...formerNames.map((name) => `name ${name}`),

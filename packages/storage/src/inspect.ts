@@ -12,6 +12,7 @@ import { probeName, runProbe } from "./probe-process.ts";
 
 export interface PresentPath {
   readonly is: "present";
+  readonly device?: string;
   readonly inode: string;
   readonly birthNs: bigint;
   readonly mode: number;
@@ -113,7 +114,7 @@ async function statBatch(
   take: () => readonly string[],
   { followLinks, bypassesCache }: StatOptions,
 ): Promise<[string, PathStatus][]> {
-  const format = "--printf=%n\\0%i %.9W %f %s %b %.9Y %.9Z %u\\n\\0";
+  const format = "--printf=%n\\0%i %.9W %f %s %b %.9Y %.9Z %u %d\\n\\0";
   const flags = [...(followLinks ? ["-L"] : []), ...(bypassesCache ? ["--cached=never"] : [])];
   // The client forgets the names in a directory once it has seen that the directory has changed.
   const operands = () =>
@@ -139,10 +140,12 @@ function directoriesAbove(path: string, mount: string): string[] {
 }
 
 function parseStat(fields: string): PresentPath {
-  const [inode = "", birth = "", mode = "", bytes, blocks, modified = "", changed = "", uid] = fields.split(" ");
+  const [inode = "", birth = "", mode = "", bytes, blocks, modified = "", changed = "", uid, device = ""] =
+    fields.split(" ");
   const nanoseconds = (seconds: string) => BigInt(seconds.replace(/(?!^-\d)\D/g, ""));
   return {
     is: "present",
+    device,
     inode,
     birthNs: nanoseconds(birth),
     mode: Number.parseInt(mode, 16),
@@ -203,7 +206,7 @@ function fingerprint(
   status: PathStatus,
   host: DiskHost,
   self: string,
-): DiskFingerprint & Pick<FoundDisk, "mount" | "stamp"> {
+): DiskFingerprint & Pick<FoundDisk, "mount" | "device" | "stamp"> {
   const present = status.is === "present" ? status : undefined;
   const { backend, location, identity } = classifyProbed(source, status, host);
   const { file } = location;
@@ -218,6 +221,7 @@ function fingerprint(
     shared,
     ids: [identity, fallback || undefined, ...(backend.aliases?.(location) ?? [])].filter(isDefined),
     ...(file && present && { inode: present.inode }),
+    ...(file && present?.device !== undefined && { device: present.device }),
     ...(file && { mount: file.mount.point }),
     ...(present &&
       (present.mode & constants.S_IFMT) === constants.S_IFREG && {
@@ -236,8 +240,8 @@ export async function realPath(path: string, host: DiskHost): Promise<string | u
 const headerBytes = 4096;
 
 /**
- * Finds external snapshots: qcow2 images in the same directory that use `image` as their backing file and were written
- * later. Returns undefined if the storage does not respond.
+ * Finds external snapshots: qcow2 images in the same directory that use `image` as their backing file, under any of its
+ * paths, and were written later. Returns undefined if the storage does not respond.
  *
  * @param ignored files that are known not to be overlays and need not be read
  */
@@ -258,13 +262,28 @@ export async function newerOverlays(
   // A file that has vanished yields zeros, so that the headers stay aligned.
   const script = `for file; do cat -- "$file" /dev/zero | head -c ${headerBytes}; done`;
   const headers = await runProbe(mount, ["sh", "-c", script, probeName, ...files]);
-  return (
-    headers &&
-    files.filter((_, index) => {
-      const backing = backingFileOf(headers.stdout.subarray(index * headerBytes, (index + 1) * headerBytes));
-      return backing !== undefined && resolve(directory, backing) === resolve(image);
-    })
+  if (headers === undefined) return undefined;
+  const bases = files.map((file, index) =>
+    backingPathOf(file, headers.stdout.subarray(index * headerBytes, (index + 1) * headerBytes)),
   );
+  const others = bases.filter(isDefined).filter((base) => resolve(base) !== resolve(image));
+  const aliases = others.length === 0 ? [] : await pathsTo(image, others, host);
+  if (aliases === undefined) return undefined;
+  return files.filter((_, index) => {
+    const base = bases[index];
+    return base !== undefined && (!others.includes(base) || aliases.includes(base));
+  });
+}
+
+/** Returns the paths that lead to the file. One that does not respond although the file does is on other storage. */
+async function pathsTo(file: string, paths: readonly string[], host: DiskHost): Promise<readonly string[] | undefined> {
+  const statuses = await statPaths([file, ...paths], host);
+  const own = statuses.get(file);
+  if (own?.is !== "present") return own?.is === "unknown" ? undefined : [];
+  return paths.filter((path) => {
+    const other = statuses.get(path);
+    return other?.is === "present" && other.device === own.device && other.inode === own.inode;
+  });
 }
 
 /** Times are in the unit of find, a tenth of a nanosecond. */
@@ -302,18 +321,20 @@ export async function backingChain(image: string, host: DiskHost): Promise<reado
   for (let path = image; chain.length < chainMax; chain.push(path)) {
     const header = await runProbe(mountPointOf(path, host), ["head", "-c", String(headerBytes), "--", path]);
     if (header === undefined || (header.stderr !== "" && path === image)) return undefined;
-    const below = backingFileOf(header.stdout);
-    // QEMU reaches a name with a protocol over the network.
-    if (below === undefined || /^[\w+]+:/.test(below)) break;
-    path = below.startsWith("/") ? below : `${dirname(path)}/${below}`;
+    const below = backingPathOf(path, header.stdout);
+    if (below === undefined) break;
+    path = below;
   }
   return chain;
 }
 
-function backingFileOf(header: Buffer): string | undefined {
+function backingPathOf(image: string, header: Buffer): string | undefined {
   if (header.length < headerBytes || header.toString("latin1", 0, 4) !== "QFI\xfb") return undefined;
   const offset = Number(header.readBigUInt64BE(8));
-  return offset === 0 ? undefined : header.toString("utf8", offset, offset + header.readUInt32BE(16));
+  const name = offset === 0 ? "" : header.toString("utf8", offset, offset + header.readUInt32BE(16));
+  // QEMU reaches a name with a protocol over the network, and no file has a NUL in its name.
+  if (name === "" || /^[\w+]+:|\0/.test(name)) return undefined;
+  return name.startsWith("/") ? name : `${dirname(image)}/${name}`;
 }
 
 function isDefined<Value>(value: Value | undefined): value is Value {

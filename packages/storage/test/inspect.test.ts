@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { copyFileSync, renameSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import { copyFileSync, linkSync, renameSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
@@ -72,7 +72,7 @@ describe("a disk", () => {
   });
 });
 
-it("finds the overlays that were written after their backing image, by absolute and relative name", async () => {
+it("finds the overlays that were written after their backing image, by any path to it", async () => {
   const image = (name: string, backing: string | undefined, writtenAt: number) => {
     const header = Buffer.alloc(65_536);
     header.write("QFI\xfb", "latin1");
@@ -89,9 +89,15 @@ it("finds the overlays that were written after their backing image, by absolute 
   image("absolute", at("base"), 200);
   image("relative", "base", 200);
   image("dotted", "./base", 200);
-  const found = await newerOverlays(at("base"), diskHost(), new Set());
-  expect(found?.toSorted()).toEqual([at("absolute"), at("dotted"), at("relative")]);
   symlinkSync("base", at("link"));
+  linkSync(at("base"), at("hard"));
+  image("on-link", "link", 200);
+  image("on-hard", at("hard"), 200);
+  image("on-other", "merged", 200);
+  for (const name of ["base", "link", "hard"]) {
+    const found = await newerOverlays(at(name), diskHost(), new Set());
+    expect(found?.toSorted()).toEqual(["absolute", "dotted", "on-hard", "on-link", "relative"].map(at));
+  }
   expect([await realPath(at("link"), diskHost()), await realPath(at("gone"), diskHost())]).toEqual([
     at("base"),
     undefined,

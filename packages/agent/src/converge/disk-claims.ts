@@ -5,11 +5,13 @@ import type { DiskRequest, DiskResponse, GuestId, GuestView } from "@berth/claim
 import { type GuestDisk, volumeNameIn, writeInline } from "@berth/domain-xml";
 import { effectiveDefinition } from "@berth/host-policy/effective-definition";
 import { definedDisks, isAttached, isDefined, isReleased, type WantedDisk } from "@berth/records/disk-users";
+import { type FoundDisk, isSameImage, sourceAt } from "@berth/records/disks";
 import type { StartCheck } from "@berth/records/start/start-check";
+import { isNewDisk } from "@berth/records/written-disks";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { Pool } from "@berth/runtime/config/pool";
 import { mapInSlices } from "@berth/runtime/process/time-slices";
-import { classifyDisk, type DiskSource, diskHost, inspectDisks } from "@berth/storage";
+import { classifyDisk, type DiskSource, diskHost, inspectDisks, realPath } from "@berth/storage";
 import type { Volumes } from "@berth/storage/volumes";
 import type { HostContext } from "../core/host-context.ts";
 import type { ProtocolLoop } from "../core/protocol-loop.ts";
@@ -33,6 +35,10 @@ export interface DiskClaimsDependencies extends Pick<HostContext, "config" | "po
     volumeAt(disk: DiskSource): { readonly pool: Pool; readonly name: string } | undefined;
     volumes(pool: Pool): Volumes;
   };
+}
+
+interface InspectedDisk extends WantedDisk {
+  readonly fingerprint: FoundDisk;
 }
 
 /** How long a convergence run waits for a record or a ballot. The next run tries again. */
@@ -62,7 +68,11 @@ export class DiskClaims {
     recorder.request(guest);
     const record = await poll(() => [records.get(guest)].find((held) => held && isDefined(held, wanted)));
     if (record === undefined) return "the guest's new definition is not recorded yet";
-    return (await this.#claim(guest, disk, wanted, record)) ?? this.#promote(guest, disk.place);
+    return (
+      (await this.#claim(guest, disk, wanted, record)) ??
+      (await this.#claimLinkTarget(guest, disk, record)) ??
+      this.#promote(guest, disk.place)
+    );
   }
 
   /** A mirrored volume is demoted after a detach. No record covers its replicas then, so both must be in sync. */
@@ -80,18 +90,19 @@ export class DiskClaims {
   }
 
   /**
-   * Claims the disks that policy has added since a guest last ran, because a restart keeps the guest's claim. Returns
-   * why the guest must not start.
+   * Claims the disks that policy has added since a guest last ran, because a restart keeps the guest's claim, and the
+   * targets of new disks that are links. Returns why the guest must not start.
    *
    * @param xml the definition, if convergence has just changed it
    */
   async beforeStart(guest: GuestId, xml: string | undefined): Promise<string | undefined> {
     const { hypervisors, records } = this.#deps;
     const record = records.get(guest);
-    if (record === undefined || !hypervisors.hasMemory(guest)) return undefined;
-    const added = this.#promisedDisks(guest).filter(
+    if (!hypervisors.hasMemory(guest)) return undefined;
+    const fresh = this.#promisedDisks(guest).filter(({ place }) => isNewDisk(record, place));
+    const added = fresh.filter(
       ({ place }) =>
-        record.disks.every(({ source }) => source.place !== place) &&
+        record?.disks.every(({ source }) => source.place !== place) &&
         definedDisks(xml ?? record.xml).some((disk) => disk.place === place),
     );
     for (const disk of added) {
@@ -100,7 +111,29 @@ export class DiskClaims {
       const obstacle = local.obstacle ?? (await this.#claim(guest, disk, wanted));
       if (obstacle !== undefined) return `it waits for ${disk.place}: ${obstacle}`;
     }
+    for (const disk of fresh) {
+      const obstacle = await this.#claimLinkTarget(guest, disk);
+      if (obstacle !== undefined) return `it waits for ${disk.place}: ${obstacle}`;
+    }
     return undefined;
+  }
+
+  /**
+   * Claims the file to which a link on a share leads. A guest's own claim names only the link, because it is computed
+   * without touching the share. Once the guest has run, its record keeps others from getting the file by another path.
+   */
+  async #claimLinkTarget(guest: GuestId, disk: GuestDisk, announcedIn?: DiskRequest["announcedIn"]) {
+    const host = diskHost(this.#deps.policy.resolveVolume);
+    const { backend, location, identity } = classifyDisk(disk, host);
+    if (!backend.shared || location.file === undefined) return undefined;
+    const place = await realPath(location.file.local, host);
+    if (place === undefined) {
+      const { status } = (await this.#inspect(disk)).fingerprint;
+      return status.is === "missing" || status.is === "denied" ? undefined : "its storage does not respond";
+    }
+    const target = { ...disk, ...sourceAt(place) };
+    if (classifyDisk(target, host).identity === identity) return undefined;
+    return this.#claim(guest, target, await this.#inspect(target), announcedIn);
   }
 
   /** Lets unclaimed guests take the disks that running guests have released. */
@@ -110,18 +143,18 @@ export class DiskClaims {
       for (const { identity, heldBy } of takenDisks) {
         const host = diskHost(policy.resolveVolume);
         const disk = this.#promisedDisks(guest).find((each) => classifyDisk(each, host).identity === identity);
-        const record = disk && this.#releaseBy(heldBy, await this.#inspect(disk));
+        const record = disk && (await this.#releaseBy(heldBy, await this.#inspect(disk)));
         if (record !== undefined) protocol.handle({ kind: "disk-released", guest, identity, record });
       }
   }
 
-  async #inspect(disk: GuestDisk): Promise<WantedDisk> {
+  async #inspect(disk: GuestDisk): Promise<InspectedDisk> {
     const host = diskHost(this.#deps.policy.resolveVolume);
-    const [fingerprint = { shared: false, ids: [] }] = await inspectDisks([disk], host, this.#deps.home.self);
-    return { fingerprint, isAt: matchesDisk(disk, host) };
+    const [found] = await inspectDisks([disk], host, this.#deps.home.self);
+    return { fingerprint: found as FoundDisk, isAt: matchesDisk(disk, host) };
   }
 
-  async #claim(guest: GuestId, disk: GuestDisk, wanted: WantedDisk, announcedIn?: DiskRequest["announcedIn"]) {
+  async #claim(guest: GuestId, disk: GuestDisk, wanted: InspectedDisk, announcedIn?: DiskRequest["announcedIn"]) {
     const { records, policy } = this.#deps;
     const { identity } = classifyDisk(disk, diskHost(policy.resolveVolume));
     const users = await mapInSlices(records.guests, (other) => {
@@ -130,14 +163,26 @@ export class DiskClaims {
     });
     const request = { identity, users: users.flat(), announcedIn };
     const { obstacle, heldBy } = await this.#request(guest, request);
-    const releasedIn = heldBy === undefined ? undefined : this.#releaseBy(heldBy, wanted);
+    const releasedIn = heldBy === undefined ? undefined : await this.#releaseBy(heldBy, wanted);
     return releasedIn === undefined ? obstacle : (await this.#request(guest, { ...request, releasedIn })).obstacle;
   }
 
   /** A guest whose promise names the disk may be starting with it, which no record shows yet. */
-  #releaseBy(holder: GuestId, wanted: WantedDisk): DiskRequest["releasedIn"] {
-    const record = this.#deps.records.get(holder);
-    return record && isReleased(record, wanted) && !this.#promisedDisks(holder).some(wanted.isAt) ? record : undefined;
+  async #releaseBy(holder: GuestId, wanted: InspectedDisk): Promise<DiskRequest["releasedIn"]> {
+    const { records, policy, home } = this.#deps;
+    const [record, promised] = [records.get(holder), this.#promisedDisks(holder)];
+    if (record === undefined || !isReleased(record, wanted) || promised.some(wanted.isAt)) return undefined;
+    if (!wanted.fingerprint.shared || wanted.fingerprint.mount === undefined) return record;
+    // The holder may have the disk through a link on the share.
+    const sources = [
+      ...record.disks.flatMap(({ source, backing }) => [source, ...backing.map(sourceAt)]),
+      ...definedDisks(record.xml).filter(({ exclusive }) => exclusive),
+      ...promised,
+    ].filter(({ type, place }) => type === "volume" || (type === "file" && place.startsWith("/")));
+    const found = await inspectDisks(sources, diskHost(policy.resolveVolume), home.self);
+    const mayBeWanted = (each: FoundDisk) =>
+      isSameImage(each, wanted.fingerprint) || (each.status.is === "unknown" && each.path !== undefined);
+    return found.some(mayBeWanted) ? undefined : record;
   }
 
   async #request(guest: GuestId, request: Omit<DiskRequest, "id">): Promise<DiskResponse> {

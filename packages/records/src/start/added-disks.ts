@@ -1,11 +1,11 @@
 /** Applies the checks of a start to the disks that a running guest gets, since no start precedes their first write. */
 import type { GuestId } from "@berth/claims";
-import { mapDisks, parseXml, readDisk, writeXml } from "@berth/domain-xml";
+import { mapDisks, parseXml, readDisk, writeXml, writtenChains } from "@berth/domain-xml";
 import { meantRecord } from "../identity/promise-meaning.ts";
 import type { RecordStore } from "../record-store.ts";
 import type { StateRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
-import { disksOf } from "../written-disks.ts";
+import { type disksOf, isNewDisk } from "../written-disks.ts";
 import { baseOfAnother, type DependentPorts } from "./base-of-another.ts";
 import { type ChainPorts, overlaysOf, silentStorage } from "./chain-check.ts";
 import { type CopyPorts, copyObstacle } from "./copy-check.ts";
@@ -21,16 +21,26 @@ export interface AddedDiskObstacle {
 /** @param xml a definition, of whose disks only those are checked that the guest does not have yet */
 export function* addedDiskObstacle(ports: Ports, guest: GuestId, xml: string): Task<AddedDiskObstacle | undefined> {
   const record = meantRecord(ports, guest);
-  const added = withDisks(xml, (place) => record?.disks.some(({ source }) => source.place === place) !== true);
-  const inspected = yield* ports.inspectDisks(disksOf(added).map(({ source }) => source));
+  const added = withDisks(xml, (place) => isNewDisk(record, place));
+  const parse = parseXml(added);
+  const tops = (parse.ok ? writtenChains(parse.root) : []).flatMap(({ images }) => images.slice(0, 1));
+  const inspected = yield* ports.inspectDisks(tops.map(({ source }) => source));
   const known = { has: (path: string) => ports.records.isDiskOfAnother(path, guest) };
-  for (const { path, inode } of inspected) {
-    const found = path === undefined || inode === undefined ? [] : yield* overlaysOf(ports, record, path, known);
+  for (const [index, { path, inode, status }] of inspected.entries()) {
+    if (status.is === "unknown" || status.is === "denied") {
+      const fact = status.is === "unknown" ? status.why : "the agent may not read its directory";
+      return { why: `its disk ${tops[index]?.source.place} cannot be checked: ${fact}`, isUnknown: true };
+    }
+    if (path === undefined || inode === undefined) continue;
+    const found = yield* overlaysOf(ports, record, path, known, true);
     if ("unreadable" in found) return { why: silentStorage(found.unreadable), isUnknown: true };
     if (found.length > 0)
       return { why: `its disk ${path} is the base of the overlay ${found.join(" and ")}`, isUnknown: false };
-    const written = path === undefined || inode === undefined ? undefined : yield* writtenBase(ports, path);
-    if (written !== undefined) return { why: written, isUnknown: false };
+    const chain = yield* ports.backingChain(path);
+    if (chain === undefined && tops[index]?.format !== "raw")
+      return { why: `its disk ${path} cannot be checked: the agent cannot read its header`, isUnknown: true };
+    const written = yield* writtenBase(ports, path, chain ?? []);
+    if (written !== undefined) return written;
   }
   const incomplete = yield* copyObstacle(ports, record, added, inspected);
   if (incomplete !== undefined) return incomplete;
@@ -57,15 +67,17 @@ export function* withheldDiskObstacle(
 }
 
 /** The writer's lock would keep the overlay from being opened, or the overlay would keep a stopped writer off. */
-function* writtenBase(ports: Ports, overlay: string): Task<string | undefined> {
-  for (const base of (yield* ports.backingChain(overlay)) ?? []) {
+function* writtenBase(ports: Ports, overlay: string, chain: readonly string[]): Task<AddedDiskObstacle | undefined> {
+  for (const base of chain) {
     const paths = yield* aliasesOf(ports, undefined, base);
+    if ("unreadable" in paths) return { why: silentStorage(paths.unreadable), isUnknown: true };
     const writer = ports.records.guests.find((guest) => {
       const { extension, disks = [] } = meantRecord(ports, guest) ?? {};
       const hasBase = disks.some(({ source }) => paths.includes(source.place));
       return hasBase && (extension?.off === undefined || ports.wantedState(guest) === "running");
     });
-    if (writer !== undefined) return `its disk ${overlay} is an overlay on ${base}, to which ${writer} writes`;
+    if (writer !== undefined)
+      return { why: `its disk ${overlay} is an overlay on ${base}, to which ${writer} writes`, isUnknown: false };
   }
   return undefined;
 }

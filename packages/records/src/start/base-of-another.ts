@@ -1,31 +1,33 @@
 import { type GuestId, versionHost } from "@berth/claims";
 import { guestsOfUuid } from "../identity/known-guests.ts";
 import { type MeaningPorts, meantRecord } from "../identity/promise-meaning.ts";
-import type { DiskPorts } from "../ports.ts";
 import type { RecordStore } from "../record-store.ts";
 import { idOf, type StoredRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
-import { disksOf } from "../written-disks.ts";
+import { disksOf, isNewDisk } from "../written-disks.ts";
+import { silentStorage } from "./chain-check.ts";
 import { aliasesOf, type LinkPorts } from "./new-disks.ts";
 
-export interface DependentPorts extends LinkPorts, MeaningPorts, Pick<DiskPorts, "inspectDisks"> {
-  readonly records: MeaningPorts["records"] & Pick<RecordStore, "backedBy" | "isDiskOfAnother">;
+export interface DependentPorts extends LinkPorts, MeaningPorts {
+  readonly records: MeaningPorts["records"] & Pick<RecordStore, "backedBy" | "isDiskOfAnother" | "pathsWithInode">;
 }
 
-/** Objects if a guest would begin to write to an image on which another guest is built, or through a link to its disk. */
+/** Objects if a guest would begin to write to an image on which another guest is built, or to its disk by another path. */
 export function* baseOfAnother(ports: DependentPorts, guest: GuestId, xml: string): Task<string | undefined> {
   const own = meantRecord(ports, guest);
   // A failover only continues the writes to these disks, so a refusal would save nothing.
-  const continued = own?.extension?.off === undefined ? (own?.disks ?? []).map(({ source }) => source.place) : [];
+  const isContinued = (place: string) => own?.extension?.off === undefined && !isNewDisk(own, place);
   const isCurrent = (other: StoredRecord) =>
     guestsOfUuid(ports, other.uuid).some(({ record, state }) => record === other && state !== "deleted");
   const places: string[] = [];
-  for (const { source } of disksOf(xml).filter((disk) => !continued.includes(disk.source.place))) {
-    const [, target] = yield* aliasesOf(ports, own, source.place);
-    // The claim of a disk on a share knows only its path.
-    if (target !== undefined && ports.records.isDiskOfAnother(target, guest))
-      return `its disk ${source.place} is a link to ${target}, which is the disk of another guest`;
-    places.push(source.place, ...(target === undefined ? [] : [target]));
+  for (const { source } of disksOf(xml).filter((disk) => !isContinued(disk.source.place))) {
+    const aliases = yield* aliasesOf(ports, own, source.place);
+    if ("unreadable" in aliases) return silentStorage(aliases.unreadable);
+    // Later claims of a disk on a share know only its path, so all its guests must use the same one.
+    const taken = aliases.find((path) => path !== source.place && ports.records.isDiskOfAnother(path, guest));
+    if (taken !== undefined)
+      return `its disk ${source.place} is the same image as ${taken}, which is the disk of another guest`;
+    places.push(...aliases);
   }
   for (const place of places)
     for (const other of [...ports.records.backedBy(place), ...ports.records.displaced]) {

@@ -2,13 +2,13 @@
 
 import { type GuestId, versionHost } from "@berth/claims";
 import type { WrittenDisk } from "@berth/domain-xml";
-import { type FoundDisk, sourceAt } from "../disks.ts";
+import { type FoundDisk, isSameImage, sourceAt } from "../disks.ts";
 import type { BasePorts, DiskPorts } from "../ports.ts";
 import type { StateRecord, StoredRecord } from "../state-record.ts";
 import { all, type Task } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { belowOverlay } from "./data-check.ts";
-import { aliasesOf, formerOverlays, type LinkPorts, type OverlaySearch } from "./new-disks.ts";
+import { aliasesOf, formerOverlays, type LinkPorts, type PathSearch } from "./new-disks.ts";
 import { outdatedCopy } from "./outdated-copy.ts";
 
 export type KnownPaths = Pick<ReadonlySet<string>, "has">;
@@ -17,7 +17,7 @@ export interface ChainPorts
   extends LinkPorts,
     Pick<BasePorts, "self">,
     Pick<DiskPorts, "inspectDisks" | "backingChain"> {
-  readonly records: {
+  readonly records: LinkPorts["records"] & {
     isDiskOfAnother(path: string, guest: GuestId): boolean;
   };
   /** Finds newer images that are backed by `path` and are not `known`. Undefined if the storage does not respond. */
@@ -131,22 +131,25 @@ function revertedDisks(
   return disks.filter(({ backing }) => targets.some((place) => backing.includes(place)));
 }
 
-/** Returns the overlays that a write to the disk would corrupt. */
+/** Returns the overlays that a write to the disk would corrupt. @param canWait whether the guest runs without the disk */
 export function* overlaysOf(
   ports: ChainPorts,
   record: StateRecord | undefined,
   disk: string,
   known: KnownPaths,
-): Task<OverlaySearch> {
+  canWait = false,
+): Task<PathSearch> {
+  const aliases = yield* aliasesOf(ports, record, disk);
+  if ("unreadable" in aliases) return aliases;
   const overlays = new Set<string>();
-  for (const path of yield* aliasesOf(ports, record, disk)) {
+  for (const path of aliases) {
     const newer = yield* newerOverlays(ports, record, path, known);
     if (newer === undefined) return { unreadable: disk };
-    const former = yield* formerOverlays(ports, record, path);
-    if ("unreadable" in former) return former;
-    for (const each of [...newer, ...former]) if (!known.has(each)) overlays.add(each);
+    for (const each of newer) overlays.add(each);
   }
-  return [...overlays];
+  const former = yield* formerOverlays(ports, record, disk, canWait);
+  if ("unreadable" in former) return former;
+  return [...new Set([...overlays, ...former])].filter((each) => !known.has(each));
 }
 
 /** Finds newer overlays of `path`. Skips those that the guest has left, unless written again, as by a later backup. */
@@ -156,17 +159,25 @@ function* newerOverlays(
   path: string,
   known: KnownPaths,
 ): Task<readonly string[] | undefined> {
-  const found = (yield* ports.newerOverlays(path, known))?.filter(
-    (each) => !record?.extension?.backupFiles?.includes(each),
+  const { backupFiles = [], retired = [] } = record?.extension ?? {};
+  const found = (yield* ports.newerOverlays(path, known))?.filter((each) => !backupFiles.includes(each));
+  // The record may name the same directory by another path.
+  const left = [
+    ...retired,
+    ...backupFiles.map((file) => ({ path: file, modifiedMs: Number.POSITIVE_INFINITY })),
+  ].filter((each) => found?.some((overlay) => fileName(overlay) === fileName(each.path)));
+  if (found === undefined || left.length === 0) return found;
+  const inspected = yield* ports.inspectDisks([...left.map((each) => each.path), ...found].map(sourceAt));
+  const unused = left.flatMap(({ modifiedMs }, index) =>
+    (inspected[index]?.stamp?.modifiedMs ?? Number.POSITIVE_INFINITY) <= modifiedMs + closingMs
+      ? [inspected[index]]
+      : [],
   );
-  const retired = record?.extension?.retired?.filter((each) => found?.includes(each.path)) ?? [];
-  if (retired.length === 0) return found;
-  const inspected = yield* ports.inspectDisks(retired.map((each) => sourceAt(each.path)));
-  const unused = retired.filter(
-    ({ modifiedMs }, index) =>
-      (inspected[index]?.stamp?.modifiedMs ?? Number.POSITIVE_INFINITY) <= modifiedMs + closingMs,
-  );
-  return found?.filter((overlay) => !unused.some((each) => each.path === overlay));
+  return found.filter((_, index) => !unused.some((each) => isSameImage(each, inspected[left.length + index])));
+}
+
+function fileName(path: string): string {
+  return path.slice(path.lastIndexOf("/") + 1);
 }
 
 function* pathsOf(ports: ChainPorts, disks: readonly WrittenDisk[]): Task<Set<string>> {

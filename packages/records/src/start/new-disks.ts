@@ -1,48 +1,63 @@
 /** Finds the aliases and overlays of a disk that the guest did not have in its last run. */
-import { sourceAt } from "../disks.ts";
+import { isSameImage, sourceAt } from "../disks.ts";
 import type { DiskPorts } from "../ports.ts";
+import type { RecordStore } from "../record-store.ts";
 import type { StateRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
+import { isNewDisk } from "../written-disks.ts";
 
-export interface LinkPorts {
+export interface LinkPorts extends Pick<DiskPorts, "inspectDisks"> {
+  readonly records: Pick<RecordStore, "pathsWithInode">;
   /** Undefined if the path cannot be resolved. Absent where there are no links. */
   realPath?(path: string): Task<string | undefined>;
 }
 
-/** The overlays of a disk, or the image that could not be examined. */
-export type OverlaySearch = readonly string[] | { readonly unreadable: string };
+/** The paths that were found, or the image that could not be examined. */
+export type PathSearch = readonly string[] | { readonly unreadable: string };
 
-const isNew = (record: StateRecord | undefined, path: string) =>
-  path.startsWith("/") && record?.disks.some(({ source }) => source.place === path) !== true;
+const isNewPath = (record: StateRecord | undefined, path: string) => path.startsWith("/") && isNewDisk(record, path);
 
-/** Returns the path and, for a new disk behind a link, the link's target, since others may know it by either. */
-export function* aliasesOf(ports: LinkPorts, record: StateRecord | undefined, path: string): Task<readonly string[]> {
-  const real = ports.realPath !== undefined && isNew(record, path) ? yield* ports.realPath(path) : undefined;
-  return [...new Set([path, real ?? path])];
+/**
+ * Returns the path and, for a new disk, the others by which guests may know that image: the target of a link, and each
+ * recorded path that leads to the same file. Inode numbers repeat on other file systems, so they only select candidates.
+ */
+export function* aliasesOf(ports: LinkPorts, record: StateRecord | undefined, path: string): Task<PathSearch> {
+  if (ports.realPath === undefined || !isNewPath(record, path)) return [path];
+  const real = yield* ports.realPath(path);
+  const [here] = yield* ports.inspectDisks([sourceAt(path)]);
+  if (here?.inode !== undefined && real === undefined) return { unreadable: path };
+  const recorded = here?.inode === undefined ? [] : ports.records.pathsWithInode(here.inode);
+  const candidates = recorded.filter((each) => each.startsWith("/") && each !== path && each !== real);
+  const found = candidates.length === 0 ? [] : yield* ports.inspectDisks(candidates.map(sourceAt));
+  return [...new Set([path, real ?? path, ...candidates.filter((_, index) => isSameImage(here, found[index]))])];
 }
 
 /**
  * Returns the guest's former disks that are overlays of a new one, as after a detach during a snapshot. No listing finds
  * those that are in another directory, have not been written, or lie above such an overlay. A base that was written
  * later has had them merged.
+ *
+ * @param canWait whether the guest runs without the disk. Otherwise lost storage must not keep it from a disk that it
+ * has never had, as in a restore.
  */
 export function* formerOverlays(
   ports: Pick<DiskPorts, "inspectDisks" | "backingChain">,
   record: StateRecord | undefined,
   path: string,
-): Task<OverlaySearch> {
+  canWait: boolean,
+): Task<PathSearch> {
   const had = record?.extension?.formerDisks ?? [];
   const former = had.filter((each) => each.startsWith("/") && each !== path);
-  if (former.length === 0 || !isNew(record, path)) return [];
+  if (former.length === 0 || !isNewPath(record, path)) return [];
   const [base, ...found] = yield* ports.inspectDisks([path, ...former].map(sourceAt));
+  const isStrict = canWait || had.includes(path) || found.some((each) => isSameImage(base, each));
   const overlays: string[] = [];
   for (const [index, each] of former.entries()) {
     const isLater = (found[index]?.stamp?.modifiedMs ?? -1) >= (base?.stamp?.modifiedMs ?? Number.POSITIVE_INFINITY);
     const chain = isLater ? yield* ports.backingChain(each) : [];
-    // Lost storage must not keep the guest from a disk that it has never had, as in a restore.
-    if (had.includes(path) && (chain === undefined || found[index]?.status.is === "unknown"))
-      return { unreadable: each };
-    if (chain?.includes(path)) overlays.push(each);
+    if (isStrict && (chain === undefined || found[index]?.status.is === "unknown")) return { unreadable: each };
+    const below = chain?.length ? yield* ports.inspectDisks(chain.map(sourceAt)) : [];
+    if (below.some((image) => isSameImage(base, image))) overlays.push(each);
   }
   return overlays;
 }

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { addedDiskObstacle, withheldDiskObstacle } from "../../src/start/added-disks.ts";
+import { overlaysOf } from "../../src/start/chain-check.ts";
 import type { StoredRecord } from "../../src/state-record.ts";
 import { immediately } from "../../src/task.ts";
 import { disksOf } from "../../src/written-disks.ts";
@@ -20,22 +21,36 @@ interface World {
   readonly formerDisks?: readonly string[];
   /** The probe of /former that gets no answer. */
   readonly silent?: "status" | "header";
-  /** The target of the link /b. */
-  readonly real?: string;
+  /** The target of the link /b, or null if it cannot be resolved. */
+  readonly real?: string | null;
+  /** The status of /b. */
+  readonly status?: "unknown" | "denied";
+  /** The format of /b, if its header cannot be read. */
+  readonly unreadable?: "qcow2" | "raw";
+  /** The name that the header of /former has for /b. */
+  readonly named?: string;
+  /** The guest's home has recorded /b, with which it has never run. */
+  readonly isUnopened?: true;
 }
 
 const xml = definition("/a", "/b").replaceAll("<source", "<driver type='qcow2'/>$&");
 
+/** /alias is /b, and /twin has its inode number on another file system. */
+const fileAt = (path: string) => ({
+  device: path === "/twin" ? "2" : "1",
+  inode: ["/alias", "/twin"].includes(path) ? "/b" : path,
+});
+
 /** web runs on /a, and has /b only in its definition. Every image has the world's faults. */
 function judge({ overlays = [], isCut = false, others = [], planned = ["/a", "/b"], ...world }: World) {
   const { off, formerMs, real, silent, formerDisks = ["/b", "/former"] } = world;
+  const { status, unreadable, named = "/b", isUnopened } = world;
   const record = guest(
     "web",
     "a.1",
-    { ...(off && { off }), ...(formerMs !== undefined && { formerDisks }) },
-    { xml, disks: [disk("/a")] },
+    { ...(off && { off }), ...(formerMs !== undefined && { formerDisks }), ...(isUnopened && { unopened: ["/b"] }) },
+    { xml, disks: [disk("/a"), ...(isUnopened ? [disk("/b", { target: "vdb" })] : [])] },
   );
-  const found = { status: { is: "present" }, inode: 1 };
   const ports = {
     ...plainPolicy,
     self: "h1",
@@ -45,33 +60,49 @@ function judge({ overlays = [], isCut = false, others = [], planned = ["/a", "/b
     inspectDisks: (sources: readonly { place: string }[]) =>
       immediately(() =>
         sources.map(({ place }) => ({
-          ...found,
+          ...fileAt(place),
+          ids: [],
+          status: { is: (place === "/b" && status) || "present", why: "no response" },
           path: place,
           stamp: { bytes: 9, modifiedMs: place === "/former" ? formerMs : 1 },
           ...(place === "/former" && silent === "status" && { status: { is: "unknown" }, stamp: undefined }),
         })),
       ),
-    realPath: (path: string) => immediately(() => (path === "/b" ? real : path)),
+    realPath: (path: string) => immediately(() => (path !== "/b" || real === undefined ? path : (real ?? undefined))),
     backingChain: (path: string) =>
-      immediately(() => (path !== "/former" ? ["/below"] : silent ? undefined : ["/between", "/b"])),
+      immediately(() => {
+        if (path === "/former") return silent ? undefined : ["/between", named];
+        return unreadable ? undefined : ["/below"];
+      }),
     newerOverlays: () => immediately(() => overlays ?? undefined),
     readImage: () => immediately(() => ({ is: "read", ...(isCut && { shortfall: { neededBytes: 99 } }) })),
   } as never;
   const { finish } = startingHost();
   return {
-    added: finish(addedDiskObstacle(ports, "web", xml)),
+    added: finish(addedDiskObstacle(ports, "web", unreadable === "raw" ? xml.replaceAll("qcow2", "raw") : xml)),
+    start: finish(overlaysOf(ports, record, "/b", new Set())),
     forecast: finish(withheldDiskObstacle(ports, record, disksOf(xml))),
   };
 }
 
 const builtOn = (base: string) => [
-  guest("copy", "b.1", {}, { disks: [disk("/c", { backing: [base], shared: true })] }),
+  guest(
+    "copy",
+    "b.1",
+    { bases: [{ path: base, shared: true, ids: [], inode: fileAt(base).inode }] },
+    { disks: [disk("/c", { backing: [base], shared: true })] },
+  ),
 ];
 
-const writing = (path: string, extension = {}, name = "db") => [guest(name, "c.1", extension, { disks: [disk(path)] })];
+const writing = (path: string, extension = {}, name = "db") => [
+  guest(name, "c.1", extension, { disks: [disk(path, { inode: fileAt(path).inode })] }),
+];
 
 test.each<[World, string]>([
-  [{ real: "/t", others: writing("/t") }, "its disk /b is a link to /t"],
+  [{ real: "/t", others: writing("/t") }, "its disk /b is the same image as /t"],
+  [{ others: writing("/alias") }, "its disk /b is the same image as /alias"],
+  [{ others: builtOn("/alias") }, "its disk /alias is a backing image of copy"],
+  [{ formerMs: 1, named: "/alias" }, "its disk /b is the base of the overlay /former"],
   [{ others: writing("/below", { off: "wanted" }) }, "to which db writes"],
   [{ others: writing("/below") }, "its disk /b is an overlay on /below, to which db writes"],
   [{ overlays: ["/top"] }, "its disk /b is the base of the overlay /top"],
@@ -81,11 +112,33 @@ test.each<[World, string]>([
   [{ others: builtOn("/b") }, "its disk /b is a backing image of copy"],
 ])("a running guest neither gets a disk that a start would refuse, nor is forecast to start: %#", (world, why) => {
   const expected = expect.objectContaining({ why: expect.stringContaining(why), isUnknown: false });
-  expect(judge(world)).toEqual({ added: expected, forecast: expected });
+  expect(judge(world)).toMatchObject({ added: expected, forecast: expected });
 });
 
 test("a sound disk is attached, whatever is built on those that the guest has", () => {
-  expect(judge({ others: builtOn("/a") })).toEqual({ added: undefined, forecast: undefined });
+  expect(judge({ others: builtOn("/a") })).toEqual({ added: undefined, start: [], forecast: undefined });
+});
+
+test("an inode number of another file system is no evidence", () => {
+  expect(judge({ others: [...builtOn("/twin"), ...writing("/twin")] }).added).toBeUndefined();
+});
+
+test("a disk is still new after the guest's home has recorded it", () => {
+  expect(judge({ formerMs: 1, isUnopened: true }).start).toEqual(["/former"]);
+  expect(judge({ others: writing("/alias"), isUnopened: true }).added?.why).toContain("the same image as /alias");
+});
+
+test.each<[World, string]>([
+  [{ real: null }, "the storage of its disk /b does not respond"],
+  [{ status: "unknown" }, "its disk /b cannot be checked: no response"],
+  [{ status: "denied" }, "its disk /b cannot be checked: the agent may not read its directory"],
+  [{ unreadable: "qcow2" }, "its disk /b cannot be checked: the agent cannot read its header"],
+])("a running guest waits for a disk that cannot be examined: %j", (world, why) => {
+  expect(judge(world)).toMatchObject({ added: { why, isUnknown: true } });
+});
+
+test("a raw disk needs no header", () => {
+  expect(judge({ unreadable: "raw" }).added).toBeUndefined();
 });
 
 test("a base is attached once a former overlay has been merged into it", () => {
@@ -101,11 +154,12 @@ test("a disk waits while its storage does not respond", () => {
 });
 
 test.each(["status", "header"] as const)(
-  "a former disk waits while the %s of a possible overlay is unknown",
+  "a disk waits while the %s of a possible overlay is unknown, but a start only for a former disk",
   (silent) => {
     const why = "the storage of its disk /former does not respond";
-    expect(judge({ formerMs: 1, silent }).added).toEqual({ why, isUnknown: true });
-    expect(judge({ formerMs: 1, silent, formerDisks: ["/former"] }).added).toBeUndefined();
+    const added = { why, isUnknown: true };
+    expect(judge({ formerMs: 1, silent })).toMatchObject({ added, start: { unreadable: "/former" } });
+    expect(judge({ formerMs: 1, silent, formerDisks: ["/former"] })).toMatchObject({ added, start: [] });
   },
 );
 
