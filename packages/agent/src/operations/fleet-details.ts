@@ -1,5 +1,5 @@
 import { type GuestId, type HostId, versionHost } from "@berth/claims";
-import { parseXml, volumeNameIn } from "@berth/domain-xml";
+import { disksByTarget, leftDisks, leftDisksNote, parseXml, volumeNameIn } from "@berth/domain-xml";
 import { settledDisks } from "@berth/planner";
 import type { StartCheck } from "@berth/records/start/start-check";
 import { reasonOf } from "@berth/runtime/agent-error";
@@ -24,6 +24,8 @@ export type DetailsItem = (
 ) & {
   /** The source of each disk that a restore or a move to a pool has created, and that no policy changes, by its target. */
   readonly settled_disks?: Readonly<Record<string, string>>;
+  /** The sources that such a restore or move has left under a target that is now free. No policy attaches them there. */
+  readonly left_disks?: readonly Readonly<Record<"target" | "source", string>>[];
 };
 
 interface Entry {
@@ -113,9 +115,17 @@ export class FleetDetails {
   #withSettledDisks(item: DetailsItem): DetailsItem {
     const { xml = "", disks = [] } = this.#deps.startCheck.recordOf(item.name) ?? {};
     const hasVolume = disks.some(({ source, backing }) => [source.place, ...backing].some(volumeNameIn));
-    const parse = hasVolume ? parseXml(xml) : undefined;
-    const settled = parse?.ok ? settledDisks(parse.root) : {};
-    return Object.keys(settled).length > 0 ? { ...item, settled_disks: settled } : item;
+    const parse = hasVolume || xml.includes(leftDisksNote.namespace) ? parseXml(xml) : undefined;
+    if (parse?.ok !== true) return item;
+    const [settled, present] = [hasVolume ? settledDisks(parse.root) : {}, disksByTarget(parse.root)];
+    const left = leftDisks(parse.root)
+      .filter(({ target }) => !present.has(target) && !["nvram", "tpm"].includes(target))
+      .map(({ target, source }) => ({ target, source }));
+    return {
+      ...item,
+      ...(Object.keys(settled).length > 0 && { settled_disks: settled }),
+      ...(left.length > 0 && { left_disks: left }),
+    };
   }
 
   #ask(host: HostId | null, candidates: readonly HostId[], guests: GuestId[], addresses: boolean): void {

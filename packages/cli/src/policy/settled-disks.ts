@@ -1,4 +1,5 @@
 /** No policy returns a guest to a disk that a restore or a move has left, so a preview must not announce that. */
+import type { DetailsItem } from "@berth/agent/operations/fleet-details";
 import type { PromiseChange } from "@berth/host-policy/rollout/promise-changes";
 import { type AgentOptions, connect } from "../core/agent-session.ts";
 import type { Session } from "../core/session.ts";
@@ -14,17 +15,25 @@ export async function withSettledDisks(
   options: AgentOptions,
   session: Session,
 ): Promise<readonly PreviewedChange[]> {
-  const settledOf = async (guest: string) =>
-    (await (await connect(options, session)).details(guest)).items[0]?.settled_disks;
+  const detailsOf = async (guest: string) => (await (await connect(options, session)).details(guest)).items[0];
   const previewed: PreviewedChange[] = [];
   for (const change of changes) {
-    const { name, part, newSource } = change;
-    const disk = newSource && (await settledOf(name).catch(() => undefined))?.[newSource.target];
-    if (disk === undefined || disk === newSource?.source) previewed.push(change);
-    else {
-      const text = `${part} stays on ${disk}, because no policy changes a disk after a restore or a move to a pool`;
-      previewed.push({ ...change, text, isKept: true });
-    }
+    const details = change.newSource && (await detailsOf(change.name).catch(() => undefined));
+    const text = details && keptText(change, details);
+    previewed.push(text === undefined ? change : { ...change, text, isKept: true });
   }
   return previewed;
+}
+
+/** Says what happens instead of a change that will not happen. */
+export function keptText(
+  { part, newSource }: Pick<PromiseChange, "part" | "newSource">,
+  { settled_disks: settled = {}, left_disks: left = [] }: Pick<DetailsItem, "settled_disks" | "left_disks">,
+): string | undefined {
+  if (newSource === undefined) return undefined;
+  if (left.some(({ target, source }) => target === newSource.target && source === newSource.source))
+    return `${part} stays detached, because a restore or a move to a pool has left ${newSource.source}`;
+  const disk = settled[newSource.target];
+  if (disk === undefined || disk === newSource.source) return undefined;
+  return `${part} stays on ${disk}, because no policy changes a disk after a restore or a move to a pool`;
 }

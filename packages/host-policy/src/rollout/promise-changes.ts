@@ -77,6 +77,7 @@ function byName(promises: readonly EnvironmentPromise[]): ReadonlyMap<string, En
 }
 
 function changeText(from: Part | undefined, to: Part | undefined): string {
+  if (from === undefined && to?.disk !== undefined) return "is added, if its image passes the checks of a start";
   if (from === undefined || to === undefined) return to === undefined ? "is removed" : "is added";
   return from.shown === to.shown ? "changes" : `changes from ${from.shown} to ${to.shown}`;
 }

@@ -5,6 +5,7 @@ import { type ExtensionChange, firstAndLast, type RecordedBase, rememberedMax } 
 import { isSameValue } from "../same-value.ts";
 import type { RecordedDisk, StateRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
+import { isNewDisk } from "../written-disks.ts";
 
 /** `new run`: the start check has just accepted the images. `at home`: an operator may have restored them. */
 export type ImageOccasion = "new run" | "same run" | "at home";
@@ -118,7 +119,7 @@ export function isUnchanged(base: RecordedBase, here: FoundDisk): boolean {
 function baseAt(
   path: string,
   here: FoundDisk,
-  { held, occasion }: Subject,
+  { disks, held, occasion }: Subject,
   mayBeCommitted: boolean,
 ): RecordedBase | undefined {
   const top = held?.disks.find(({ source, ids }) => source.place === path && ids.length > 0);
@@ -129,7 +130,7 @@ function baseAt(
   if (!isFound(here))
     return earlier ?? (here.status.is === "missing" ? undefined : { path, shared: here.shared, ids: [] });
   const fresh = { path, ...fingerprintOf(here), ...(here.stamp && { stamp: here.stamp }) };
-  if (earlier === undefined) return fresh;
+  if (earlier === undefined) return isLaterOverlay(path, disks, held) ? written(here) : fresh;
   if (earlier.isWritten) {
     const isRestored = occasion === "at home" && earlier.shared === here.shared && isOnSameMount(held, path, here);
     return occasion === "new run" || isRestored ? written(here) : earlier;
@@ -137,6 +138,16 @@ function baseAt(
   if (isUnchanged(earlier, here)) return earlier;
   if (mayBeCommitted && isSameDisk(earlier, here)) return written(here);
   return occasion === "new run" ? fresh : earlier;
+}
+
+/** Whether the image lies above a disk of the last record, as the first of two snapshots in quick succession does. */
+function isLaterOverlay(path: string, disks: readonly RecordedDisk[], held: StateRecord | undefined): boolean {
+  return disks.some(({ target, backing }) => {
+    const top = held?.disks.find((disk) => disk.target === target)?.source.place;
+    return (
+      top !== undefined && !isNewDisk(held, top) && backing.slice(0, Math.max(0, backing.indexOf(top))).includes(path)
+    );
+  });
 }
 
 /** Returns the images of an earlier chain that are no longer used, although an image below them is. */

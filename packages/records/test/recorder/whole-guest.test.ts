@@ -10,6 +10,13 @@ describe("backing images", () => {
     expect(extension()?.bases).toEqual([{ path: "/vm/db", shared: false, ids: ["db"], isWritten: true }]);
   });
 
+  test("the overlay of a snapshot counts as written, even if the next snapshot has preceded its record", () => {
+    const { world, use, extension } = running(chain("/vm/db", "/vm/base"));
+    world.files.set("/vm/first", file("first"));
+    use(chain("/vm/overlay", "/vm/first", "/vm/db", "/vm/base"));
+    expect(extension()?.bases?.map(({ isWritten }) => isWritten)).toEqual([true, true, undefined]);
+  });
+
   test("a template gets its digest once that is known, and keeps it when the file is replaced", () => {
     const { world, use, tick, extension } = running(chain("/vm/db", "/vm/base"));
     expect(extension()?.bases?.[0]?.digest).toBeUndefined();

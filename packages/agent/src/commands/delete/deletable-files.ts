@@ -39,7 +39,7 @@ export async function deletableFiles(deps: TaskDependencies, guest: GuestId, con
   ];
   const kept = new Map<string, string>();
   for (const { path, isWritten } of record?.extension?.bases ?? [])
-    if (!isWritten) kept.set(path, `${guest} has only read it`);
+    if (!isWritten) kept.set(path, `it is a backing image, and no record shows that ${guest} has written to it`);
   const found = await inspect(
     deps,
     own.map(({ source }) => source),
