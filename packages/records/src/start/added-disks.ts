@@ -1,11 +1,12 @@
 /** Applies the checks of a start to the disks that a running guest gets, since no start precedes their first write. */
 import type { GuestId } from "@berth/claims";
 import { mapDisks, parseXml, readDisk, writeXml, writtenChains } from "@berth/domain-xml";
+import { guestWord } from "@berth/model";
 import { meantRecord } from "../identity/promise-meaning.ts";
 import type { RecordStore } from "../record-store.ts";
 import type { StateRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
-import { type disksOf, isNewDisk } from "../written-disks.ts";
+import { disksOf, isNewDisk } from "../written-disks.ts";
 import { baseOfAnother, type DependentPorts } from "./base-of-another.ts";
 import { type ChainPorts, overlaysOf, silentStorage } from "./chain-check.ts";
 import { type CopyPorts, copyObstacle } from "./copy-check.ts";
@@ -18,8 +19,16 @@ export interface AddedDiskObstacle {
   readonly isUnknown: boolean;
 }
 
-/** @param xml a definition, of whose disks only those are checked that the guest does not have yet */
-export function* addedDiskObstacle(ports: Ports, guest: GuestId, xml: string): Task<AddedDiskObstacle | undefined> {
+/**
+ * @param xml a definition, of whose disks only those are checked that the guest does not have yet
+ * @param canWait whether the guest runs without those disks
+ */
+export function* addedDiskObstacle(
+  ports: Ports,
+  guest: GuestId,
+  xml: string,
+  canWait = true,
+): Task<AddedDiskObstacle | undefined> {
   const record = meantRecord(ports, guest);
   const added = withDisks(xml, (place) => isNewDisk(record, place));
   const parse = parseXml(added);
@@ -32,7 +41,7 @@ export function* addedDiskObstacle(ports: Ports, guest: GuestId, xml: string): T
       return { why: `its disk ${tops[index]?.source.place} cannot be checked: ${fact}`, isUnknown: true };
     }
     if (path === undefined || inode === undefined) continue;
-    const found = yield* overlaysOf(ports, record, path, known, true);
+    const found = yield* overlaysOf(ports, record, path, known, canWait);
     if ("unreadable" in found) return { why: silentStorage(found.unreadable), isUnknown: true };
     if (found.length > 0)
       return { why: `its disk ${path} is the base of the overlay ${found.join(" and ")}`, isUnknown: false };
@@ -49,21 +58,28 @@ export function* addedDiskObstacle(ports: Ports, guest: GuestId, xml: string): T
 }
 
 /**
- * Forecasts a start for the disks that a running guest has in its definition, but has not got. A disk that policy has
+ * Finds a disk that policy has added since the guest last ran, and with which it must not start. A disk that policy has
  * withdrawn does not count, because the start would apply that first.
- * @param defined the disks of the record's definition
+ * @param defined the disks of `xml`
  */
-export function* withheldDiskObstacle(
+export function* withheldDisk(
   ports: Ports,
   record: StateRecord,
-  defined: ReturnType<typeof disksOf>,
-): Task<AddedDiskObstacle | undefined> {
-  const withheld = defined.filter(({ target }) => record.disks.every((disk) => disk.target !== target));
-  if (withheld.length === 0 || record.extension?.off !== undefined) return undefined;
+  xml: string,
+  defined = disksOf(xml),
+): Task<{ readonly why: string; readonly remedy: string } | undefined> {
+  const had = record.disks.filter(({ source }) => !isNewDisk(record, source.place));
+  const added = defined.filter(({ target }) => had.every((disk) => disk.target !== target));
+  // After a restore all disks are new, and none of them is an addition.
+  if (added.length === 0 || (had.length === 0 && record.disks.length > 0)) return undefined;
   const planned = ports.promisedDisks(record.guest, record)?.planned ?? [];
-  const isWithheld = (place: string) =>
-    planned.includes(place) && withheld.some(({ source }) => source.place === place);
-  return yield* addedDiskObstacle(ports, record.guest, withDisks(record.xml, isWithheld));
+  for (const { target, source } of added.filter((disk) => planned.includes(disk.source.place))) {
+    const disk = withDisks(xml, (place) => place === source.place);
+    const obstacle = yield* addedDiskObstacle(ports, record.guest, disk, false);
+    const remedy = `remove that disk from the policy with \`berth detach ${guestWord(record.guest)} --disk ${target}\``;
+    if (obstacle?.isUnknown === false) return { why: obstacle.why, remedy };
+  }
+  return undefined;
 }
 
 /** The writer's lock would keep the overlay from being opened, or the overlay would keep a stopped writer off. */

@@ -24,7 +24,7 @@ import type { StateRecord, StoredRecord } from "../state-record.ts";
 import { storageOf } from "../state-record.ts";
 import { all, attempt, type Task, unwrap } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
-import { type AddedDiskObstacle, addedDiskObstacle, withheldDiskObstacle } from "./added-disks.ts";
+import { type AddedDiskObstacle, addedDiskObstacle, withheldDisk } from "./added-disks.ts";
 import { type BaseObstacle, baseObstacles, withUnrecordedChains } from "./base-check.ts";
 import { baseOfAnother, type DependentPorts } from "./base-of-another.ts";
 import { type ChainPorts, checkChain, isAboveRecord, isBarrier, type Overlay } from "./chain-check.ts";
@@ -89,6 +89,10 @@ export interface StartVerdict {
   readonly obstacle?: string | undefined;
   readonly facts?: StartFacts;
   readonly overlays?: readonly Overlay[];
+  /** Set if the guest can start without the disk that the obstacle is about, so that nobody need accept other data. */
+  readonly remedy?: string;
+  /** The start would write to another guest's data, which is not disposable even if this guest's is. */
+  readonly harmsAnother?: boolean;
 }
 
 /** An operator's permission to start from other data. The next start consumes it. */
@@ -243,18 +247,18 @@ export class StartCheck {
   }
 
   /** Enforces a verdict. A waived obstacle is only logged. @throws Refusal if the obstacle is not waived */
-  enforce(guest: GuestId, { obstacle, overlays = [] }: StartVerdict): void {
+  enforce(guest: GuestId, { obstacle, overlays = [], remedy, harmsAnother }: StartVerdict): void {
     if (obstacle === undefined) return;
     const { self } = this.#ports;
-    const waiver = this.waiver(guest);
+    const waiver = harmsAnother && this.acceptanceOf(guest) === undefined ? undefined : this.waiver(guest);
     if (waiver === undefined || overlays.some(isBarrier)) {
+      if (remedy !== undefined) throw new Refusal(`${obstacle}; ${remedy}`);
       if (overlays.length > 0) this.#overlaidUntilMs.set(guest, this.#ports.nowMs() + refusalWatchMs);
       if (overlays.some(isBarrier)) throw new Refusal(`${obstacle}; see \`berth get jobs\``);
       // A peer may have a newer record, which the previous owner sent but never got into the register.
       this.#ports.recordExchange.request([guest]);
       const command = `berth accept-data ${guestWord(guest)}${overlays.length > 0 ? " --overlay" : ""}`;
-      const remedy = `\`${command}\` on ${self} starts it with the data there`;
-      throw new Refusal(`${obstacle}; ${remedy}`);
+      throw new Refusal(`${obstacle}; \`${command}\` on ${self} starts it with the data there`);
     }
     const text = `${guest} starts on ${self} without the state it last wrote, because ${waiver}: ${obstacle}`;
     this.#ports.log({ level: "warning", code: "GUEST_OTHER_DATA", guest, text });
@@ -311,6 +315,11 @@ export class StartCheck {
       if (why !== undefined && this.#ports.guest(guest)?.owned !== true)
         obstacles.set(guest, { why, isUnknown: false });
     }
+    for (const { record, starting } of recorded) {
+      if (obstacles.has(record.guest) || record.extension?.off !== undefined) continue;
+      const withheld = yield* withheldDisk(this.#ports, record, record.xml, starting);
+      if (withheld) obstacles.set(record.guest, { why: `${withheld.why}; ${withheld.remedy}`, isUnknown: false });
+    }
     const rewritten = [...recorded, ...moved].filter(({ hasRewrittenImage }) => hasRewrittenImage);
     const suspects = new Map(rewritten.map(({ record, moves }) => [record.guest, moves?.xml ?? record.xml]));
     for (const guest of guests) {
@@ -320,11 +329,6 @@ export class StartCheck {
       // No host tries a start then, so no refusal would name the remedy for a disk that was shrunk on purpose.
       const remedy = obstacle.isUnknown ? "" : `, or run \`berth accept-data ${guestWord(guest)}\``;
       obstacles.set(guest, { ...obstacle, why: obstacle.why + remedy });
-    }
-    for (const { record, starting } of recorded.filter(({ record }) => !obstacles.has(record.guest))) {
-      const obstacle = yield* withheldDiskObstacle(this.#ports, record, starting);
-      if (obstacle?.isUnknown === false)
-        obstacles.set(record.guest, { ...obstacle, why: `${obstacle.why}; remove that disk from the policy` });
     }
     // Report overlays, or the hosts may pass the guest around and never reach the one whose definition names them.
     for (const record of records) {
@@ -429,12 +433,23 @@ export class StartCheck {
   *checkChain(guest: GuestId, xml: string, passed?: string): Task<StartVerdict> {
     const [ports, record] = [this.#ports, this.recordOf(guest)];
     const { inspected, ...verdict } = yield* checkChain(ports, guest, record, xml, passed);
-    if (inspected === undefined) return verdict;
-    const obstacle = yield* this.#copyObstacle(guest, xml, inspected);
+    if (verdict.overlays?.some(isBarrier)) return verdict;
+    const incomplete = inspected && (yield* this.#copyObstacle(guest, xml, inspected));
+    const own = verdict.obstacle ?? incomplete?.why;
+    const harm = own === undefined || ports.isDisposable(guest) ? yield* baseOfAnother(ports, guest, xml) : undefined;
+    const obstacle = harm ?? own;
+    const withheld = obstacle === undefined ? undefined : record && (yield* withheldDisk(ports, record, xml));
     const untilMs = ports.nowMs() + refusalWatchMs;
-    if (obstacle === undefined) this.#refused.delete(guest);
-    else this.#refused.set(guest, { xml, recorded: record?.xml, stated: ports.statedXml(guest), untilMs });
-    return { obstacle: obstacle?.why ?? (yield* baseOfAnother(ports, guest, xml)) };
+    // The refusal of a withheld disk is not remembered, because it would outlast the disk's removal from the policy.
+    if (incomplete !== undefined && withheld === undefined)
+      this.#refused.set(guest, { xml, recorded: record?.xml, stated: ports.statedXml(guest), untilMs });
+    else if (inspected !== undefined) this.#refused.delete(guest);
+    return {
+      ...verdict,
+      obstacle: withheld?.why ?? obstacle,
+      ...(withheld && { remedy: withheld.remedy }),
+      ...(harm !== undefined && { harmsAnother: true }),
+    };
   }
 
   /** Says why the guest must not get a further disk. @param disk the XML of the device */

@@ -1,9 +1,8 @@
 import { expect, test } from "vitest";
-import { addedDiskObstacle, withheldDiskObstacle } from "../../src/start/added-disks.ts";
+import { addedDiskObstacle, withheldDisk } from "../../src/start/added-disks.ts";
 import { overlaysOf } from "../../src/start/chain-check.ts";
 import type { StoredRecord } from "../../src/state-record.ts";
 import { immediately } from "../../src/task.ts";
-import { disksOf } from "../../src/written-disks.ts";
 import { plainPolicy, storeOf } from "../identity/fixed-ports.ts";
 import { guest } from "../identity/identity-host.ts";
 import { disk } from "./fixtures.ts";
@@ -15,7 +14,6 @@ interface World {
   readonly isCut?: boolean;
   readonly others?: readonly StoredRecord[];
   readonly planned?: readonly string[];
-  readonly off?: "wanted";
   /** The guest once ran on /former, an overlay of /b, which was last written at this time. /b has the time 1. */
   readonly formerMs?: number;
   readonly formerDisks?: readonly string[];
@@ -43,12 +41,12 @@ const fileAt = (path: string) => ({
 
 /** web runs on /a, and has /b only in its definition. Every image has the world's faults. */
 function judge({ overlays = [], isCut = false, others = [], planned = ["/a", "/b"], ...world }: World) {
-  const { off, formerMs, real, silent, formerDisks = ["/b", "/former"] } = world;
+  const { formerMs, real, silent, formerDisks = ["/b", "/former"] } = world;
   const { status, unreadable, named = "/b", isUnopened } = world;
   const record = guest(
     "web",
     "a.1",
-    { ...(off && { off }), ...(formerMs !== undefined && { formerDisks }), ...(isUnopened && { unopened: ["/b"] }) },
+    { ...(formerMs !== undefined && { formerDisks }), ...(isUnopened && { unopened: ["/b"] }) },
     { xml, disks: [disk("/a"), ...(isUnopened ? [disk("/b", { target: "vdb" })] : [])] },
   );
   const ports = {
@@ -81,7 +79,7 @@ function judge({ overlays = [], isCut = false, others = [], planned = ["/a", "/b
   return {
     added: finish(addedDiskObstacle(ports, "web", unreadable === "raw" ? xml.replaceAll("qcow2", "raw") : xml)),
     start: finish(overlaysOf(ports, record, "/b", new Set())),
-    forecast: finish(withheldDiskObstacle(ports, record, disksOf(xml))),
+    forecast: finish(withheldDisk(ports, record, xml)),
   };
 }
 
@@ -111,8 +109,10 @@ test.each<[World, string]>([
   [{ isCut: true }, "its disk /b is incomplete"],
   [{ others: builtOn("/b") }, "its disk /b is a backing image of copy"],
 ])("a running guest neither gets a disk that a start would refuse, nor is forecast to start: %#", (world, why) => {
-  const expected = expect.objectContaining({ why: expect.stringContaining(why), isUnknown: false });
-  expect(judge(world)).toMatchObject({ added: expected, forecast: expected });
+  expect(judge(world)).toMatchObject({
+    added: { why: expect.stringContaining(why), isUnknown: false },
+    forecast: { why: expect.stringContaining(why), remedy: expect.stringContaining("berth detach web --disk vdb") },
+  });
 });
 
 test("a sound disk is attached, whatever is built on those that the guest has", () => {
@@ -163,6 +163,6 @@ test.each(["status", "header"] as const)(
   },
 );
 
-test.each<World>([{ planned: ["/a"] }, { off: "wanted" }])("the forecast leaves the disk to the start: %j", (world) => {
-  expect(judge({ ...world, isCut: true }).forecast).toBeUndefined();
+test("a disk that policy has withdrawn is not withheld", () => {
+  expect(judge({ planned: ["/a"], isCut: true }).forecast).toBeUndefined();
 });

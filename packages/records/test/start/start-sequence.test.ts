@@ -445,3 +445,52 @@ describe("a guest that is off at its home without a domain", () => {
     expect(seen.steps.join()).toBe("record at home,define /vm/db,restore history,record at home,converge,start /vm/db");
   });
 });
+
+describe("a disk that policy has added, and that the checks refuse", () => {
+  const both = definition("/vm/db", "/vm/added").replaceAll("<source", "<driver type='qcow2'/>$&");
+  const promising = (...places: string[]) => ({ now: { places }, before: undefined, planned: places });
+
+  function withAddedDisk(fault: string, extension = {}) {
+    const host = startingHost(onDisk({ xml: both, extension }));
+    const { world } = host;
+    world.promisedDisks = promising("/vm/db", "/vm/added");
+    world.files.set("/vm/added", { ...present("b"), stamp: { bytes: 9, modifiedMs: 1 } });
+    const shortfall = { neededBytes: 99, mayBeUnsynced: false };
+    const disks = [disk("/vm/copy", { backing: ["/vm/added"], shared: true })];
+    if (fault === "base of the overlay") world.overlays.set("/vm/added", ["/vm/top"]);
+    if (fault === "incomplete") world.images.set("/vm/added", { is: "read", virtualBytes: 100, shortfall });
+    if (fault === "backing image") {
+      world.records.set("copy", onDisk({ guest: "copy", uuid: "other", xml: definition("/vm/copy"), disks }));
+      world.files.set("/vm/copy", present("c"));
+    }
+    return { ...host, forecast: () => host.finish(host.check.dataObstacles(["db1"])).get("db1")?.why };
+  }
+
+  it.each(["base of the overlay", "incomplete", "backing image"])(
+    "is to be detached, after which the guest starts at once: %s",
+    (fault) => {
+      const { start, world, seen, forecast } = withAddedDisk(fault);
+      const advice = new RegExp(`${fault}.*; remove that disk from the policy with .berth detach db1 --disk vdb.$`);
+      expect(start).toThrow(advice);
+      expect(forecast()).toMatch(advice);
+      world.promisedDisks = promising("/vm/db");
+      world.onConverge = () => {
+        world.defined = definition("/vm/db");
+      };
+      expect(forecast()).toBeUndefined();
+      start();
+      expect(seen.steps.at(-1)).toBe("start /vm/db");
+    },
+  );
+
+  it("is left to the start of a guest that is off", () => {
+    expect(withAddedDisk("incomplete", { off: "wanted" }).forecast()).toBeUndefined();
+  });
+
+  it("keeps a disposable guest off only if it has another guest's data", () => {
+    const [own, others] = [withAddedDisk("incomplete"), withAddedDisk("backing image")];
+    for (const { world } of [own, others]) world.isDisposable = true;
+    own.start();
+    expect(others.start).toThrow("backing image");
+  });
+});

@@ -2,9 +2,9 @@ import { guestWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import { commandRow, onGuest, type PlanContext, type PlannedCommand } from "../guest-command.ts";
-import { RemoteGuest } from "../shared/remote-guest.ts";
+import { guestHosts, RemoteGuest } from "../shared/remote-guest.ts";
 import { type Effect, effectSentences } from "./hardware-effects.ts";
-import { type KnownDevices, knownDevices } from "./known-devices.ts";
+import { type KnownDevices, knownDevices, promisedDevices } from "./known-devices.ts";
 
 const deviceKind = z.enum(["disk", "bridge", "network", "mac", "cdrom"]);
 const command = onGuest("detach", { device: z.strictObject({ kind: deviceKind, name: z.string().optional() }) });
@@ -29,14 +29,20 @@ async function plan(
   { fleet }: PlanContext,
 ): Promise<PlannedCommand> {
   const guest = await RemoteGuest.find(name, fleet);
-  const known = await knownDevices(guest);
-  const { key, text, wanted } = choose(name, candidates(name, device.kind, known), device.kind, device.name ?? true);
-  if (key === known.disks.find(({ writable }) => writable)?.target)
+  // The device may be the one that keeps the guest from failing over.
+  const known = (await guestHosts(fleet)).away.includes(guest.host) ? undefined : await knownDevices(guest);
+  const devices = known ? { ...known, statesFirstDisk: true } : await promisedDevices(guest);
+  const { key, text, wanted } = choose(name, candidates(name, device.kind, devices), device.kind, device.name ?? true);
+  if (devices.statesFirstDisk && key === devices.disks.find(({ writable }) => writable)?.target)
     throw new AgentError("REFUSED", `${key} is the first disk of ${name}, from which it probably boots`, {
       remedy: "To remove it anyway, use `berth policy edit`.",
     });
-  const isActive = known.running !== undefined;
   const edit = { kind: device.kind === "cdrom" ? "eject" : "remove-device", key } as const;
+  if (known === undefined) {
+    const sentence = `${text}. ${guest.host} is unreachable, so this applies at the next start, or when that host is back.`;
+    return { sentences: [sentence], steps: [{ kind: "policy", edit }] };
+  }
+  const isActive = known.running !== undefined;
   return {
     host: guest.host,
     sentences: effectSentences(name, isActive, [{ text, wanted }]),
@@ -45,7 +51,11 @@ async function plan(
   };
 }
 
-function candidates(name: string, kind: Kind, known: KnownDevices): readonly Candidate[] {
+function candidates(
+  name: string,
+  kind: Kind,
+  known: Pick<KnownDevices, "disks" | "nics"> & Partial<Pick<KnownDevices, "images">>,
+): readonly Candidate[] {
   if (kind === "disk" || kind === "cdrom")
     return known.disks
       .filter(({ device }) => (device === "cdrom") === (kind === "cdrom"))
@@ -55,7 +65,7 @@ function candidates(name: string, kind: Kind, known: KnownDevices): readonly Can
         text:
           kind === "cdrom"
             ? `The drive ${key} of ${name} is emptied`
-            : `${name} loses its disk ${key}, whose image ${known.images.get(key) ?? source} is kept`,
+            : `${name} loses its disk ${key}, whose image ${known.images?.get(key) ?? source} is kept`,
         wanted: { target: key, present: false },
       }));
   return known.nics

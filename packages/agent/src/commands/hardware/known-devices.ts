@@ -1,6 +1,7 @@
 import { descend, deviceKey, devicesIn, guestHardware } from "@berth/domain-xml";
 import type { Hardware } from "../../guests/guest-calls.ts";
 import { statedDevices } from "../../jobs/policy-edits/hardware-edits.ts";
+import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
 import type { RemoteGuest } from "../shared/remote-guest.ts";
 
 export interface KnownDevices extends Pick<Hardware, "disks" | "nics"> {
@@ -21,7 +22,7 @@ export interface KnownDevices extends Pick<Hardware, "disks" | "nics"> {
 /** The devices that a guest has now, or will have. One that is off gets what policy has added only at its start. */
 export async function knownDevices(guest: RemoteGuest): Promise<KnownDevices> {
   const [now, { policy }] = await Promise.all([guest.details(), guest.fleet.snapshot()]);
-  const promise = policy.promises.filter((each) => each.kind === "guest").find(({ name }) => name === guest.name);
+  const promise = promiseIn(policy, guest);
   const definition = statedDevices(promise);
   const stated = guestHardware(definition);
   const vlans = devicesIn(definition).flatMap((device) => {
@@ -48,6 +49,16 @@ export async function knownDevices(guest: RemoteGuest): Promise<KnownDevices> {
       ({ mac }) => mac !== "",
     ),
   };
+}
+
+/** The devices that policy states for a guest. They can be removed even if the guest's host cannot be asked. */
+export async function promisedDevices(guest: RemoteGuest) {
+  const promise = promiseIn((await guest.fleet.snapshot()).policy, guest);
+  return { ...guestHardware(statedDevices(promise)), statesFirstDisk: promise?.resources.spec !== undefined };
+}
+
+function promiseIn({ promises }: AgentSnapshot["policy"], guest: RemoteGuest) {
+  return promises.filter((each) => each.kind === "guest").find(({ name }) => name === guest.name);
 }
 
 function keysInUse({ disks, nics }: Pick<Hardware, "disks" | "nics">): string[] {

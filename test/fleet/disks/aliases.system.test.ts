@@ -1,0 +1,74 @@
+import { expect, test } from "vitest";
+import { nasPath } from "../../support/fleet/fleet-host.ts";
+import { diskSite, diskXml, soon } from "./site.ts";
+
+const { fleet, on, run, sh } = diskSite(
+  3,
+  [
+    { name: "db", devices: diskXml("db.raw") },
+    { name: "web", devices: diskXml("web.qcow2") },
+  ],
+  `truncate -s 4M db.raw template.raw base.raw common.raw; ln -s template.raw current.raw
+  qemu-img create -f qcow2 -F raw -b current.raw web.qcow2; ln db.raw hard.raw`,
+);
+
+const promises = (guest: string) => () => run(`get promises ${guest} -o json`);
+const running = async () =>
+  (
+    await Promise.all(
+      fleet()
+        .hosts.filter(({ isUp }) => isUp)
+        .map(({ name }) => on(name).sh("virsh list --name")),
+    )
+  )
+    .join(" ")
+    .split(/\s+/);
+
+async function pushDisk(guest: string, file: string) {
+  await sh("rm -rf /run/site");
+  await run("policy pull /run/site");
+  await sh(`sed -i "/<name>${guest}</,/<.devices>/ s|</devices>|${diskXml(file, "", "vdb")}&|" /run/site/*.cf`);
+  await run("policy push /run/site --wait --yes");
+}
+
+test("of two new guests that reach one image by different links, only one starts", async () => {
+  await sh("ln -s common.raw h1.raw; ln -s common.raw h2.raw");
+  const before = fleet().promises;
+  const added = ["h1", "h2"].map((host) => ({
+    ...before[0],
+    name: `on-${host}`,
+    host,
+    devices: diskXml(`${host}.raw`),
+  }));
+  fleet().setPolicy([...before, ...added]);
+  const reasons = async () => (await run("explain on-h1")) + (await on("h2").run("explain on-h2"));
+  await expect.poll(reasons, soon).toMatch(/has not released the disk|is the same image as/);
+  await expect.poll(async () => (await running()).filter((name) => name.startsWith("on-")), soon).toHaveLength(1);
+});
+
+test("a base is not attached if its overlay names it by a link", async () => {
+  await sh("ln -s base.raw named.raw; touch -d '1 hour ago' base.raw");
+  await sh("qemu-img create -f qcow2 -F raw -b named.raw top.qcow2");
+  expect(await run(`attach db --disk ${nasPath}/base.raw`, 6)).toContain(`base of the overlay ${nasPath}/top.qcow2`);
+});
+
+test("a policy gives a guest no hard link to another guest's disk", async () => {
+  await pushDisk("web", "hard.raw");
+  await expect.poll(promises("web"), soon).toContain(`is the same image as ${nasPath}/db.raw`);
+  expect(await sh("virsh domblklist web")).not.toContain("hard.raw");
+  expect(await run("detach web --disk vdb")).toContain("loses its disk vdb");
+});
+
+test("a guest with a withheld disk fails over once that disk is detached, although its host is dead", async () => {
+  await run("move db --to h3");
+  await on("h3").runs("db");
+  await pushDisk("db", "template.raw");
+  await expect.poll(() => run("explain db"), soon).toContain("berth detach db --disk vdb");
+  await fleet().host("h3").powerCut();
+  await expect.poll(() => run("get hosts h3"), soon).not.toMatch(/h3 +voter +up/);
+  const explanation = await run("explain db");
+  expect(explanation).toContain(`${nasPath}/current.raw is a backing image of web`);
+  expect(explanation).not.toContain("accept-data");
+  expect(await run("detach db --disk vdb")).toContain("h3 is unreachable");
+  await expect.poll(running, { ...soon, timeout: 120_000 }).toContain("db");
+});
