@@ -53,6 +53,7 @@ test("a base is not attached if its overlay names it by a link", async () => {
 });
 
 test("a policy gives a guest no hard link to another guest's disk", async () => {
+  await run("policy push /etc/berth/policy --wait --yes");
   await pushDisk("web", "hard.raw");
   await expect.poll(promises("web"), soon).toContain(`is the same image as ${nasPath}/db.raw`);
   expect(await sh("virsh domblklist web")).not.toContain("hard.raw");
