@@ -27,7 +27,7 @@ const running = async () =>
 async function pushDisk(guest: string, file: string) {
   await sh("rm -rf /run/site");
   await run("policy pull /run/site");
-  await sh(`sed -i "/<name>${guest}</,/<.devices>/ s|</devices>|${diskXml(file, "", "vdb")}&|" /run/site/*.cf`);
+  await sh(`sed -i "/<name>${guest}</ s|</devices>|${diskXml(file, "", "vdb")}&|" /run/site/*.cf`);
   await run("policy push /run/site --wait --yes");
 }
 
