@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { diskSite, diskXml, soon } from "./site.ts";
 
@@ -65,11 +65,17 @@ test("a guest with a withheld disk fails over once that disk is detached, althou
   await on("h3").runs("db");
   await pushDisk("db", "template.raw");
   await expect.poll(() => run("explain db"), soon).toContain("berth detach db --disk vdb");
+  await expect.poll(() => on("h3").run("get promises db -o json"), soon).toContain("is a backing image of web");
+  await expect
+    .poll(() => sh("cat /var/lib/berth/definitions/db*"), soon)
+    .toMatch(/"stated":"(?:[^"\\]|\\.)*template\.raw/);
   await fleet().host("h3").powerCut();
   await expect.poll(() => run("get hosts h3"), soon).not.toMatch(/h3 +voter +up/);
   const explanation = await run("explain db");
   expect(explanation).toContain(`${nasPath}/current.raw is a backing image of web`);
   expect(explanation).not.toContain("accept-data");
   expect(await run("detach db --disk vdb")).toContain("h3 is unreachable");
-  await expect.poll(running, { ...soon, timeout: 120_000 }).toContain("db");
+  await vi
+    .waitFor(async () => expect(await running()).toContain("db"), soon)
+    .catch(async () => expect.fail(await run("explain db")));
 });

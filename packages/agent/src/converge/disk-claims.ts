@@ -29,7 +29,7 @@ export interface DiskClaimsDependencies extends Pick<HostContext, "config" | "po
   readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory">;
   readonly records: Pick<StateRecordStore, "get" | "guests">;
   readonly startCheck: Pick<StartCheck, "addedDiskObstacle">;
-  readonly recorder: Pick<StateRecorder, "request">;
+  readonly recorder: Pick<StateRecorder, "request" | "onPolicyApplied">;
   readonly diskAccess: Pick<DiskAccess, "holderOf" | "use">;
   readonly pools: {
     volumeAt(disk: DiskSource): { readonly pool: Pool; readonly name: string } | undefined;

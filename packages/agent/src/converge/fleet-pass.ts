@@ -21,7 +21,7 @@ import { DiskClaims, type DiskClaimsDependencies } from "./disk-claims.ts";
 import type { ManagedPass } from "./managed-pass.ts";
 import { networksInUse } from "./networks-in-use.ts";
 import { Pass } from "./pass.ts";
-import { countOutcomes, type PassReport, type PromiseReport } from "./pass-report.ts";
+import { awaitedDiskTag, countOutcomes, type PassReport, type PromiseReport } from "./pass-report.ts";
 import { PromiseLocks } from "./promise-locks.ts";
 import { reportUnplanned } from "./promise-outcome.ts";
 import { PromiseRounds } from "./promise-rounds.ts";
@@ -89,6 +89,9 @@ export class FleetPass {
       this.#awaited(policy),
     );
     await rounds.run(policy.promises);
+    // The record must show that policy has added a withheld disk, or no later policy would remove it on another host.
+    for (const { name, pending } of rounds.reports)
+      if (pending.some(({ tag }) => tag === awaitedDiskTag)) this.#deps.recorder.onPolicyApplied(name);
     await this.#diskClaims.reportReleases(view.guests);
     const promises = rounds.reports.map((report) => withReason(report, views.get(report.name)));
     return {

@@ -51,7 +51,7 @@ export class PassFixture {
       home: { self: "h1" },
       protocol: { handle() {} },
       records: { get: () => undefined, guests: [] },
-      recorder: { request() {} },
+      recorder: { request() {}, onPolicyApplied() {} },
       hypervisors: {
         of: async () => this.hypervisor,
         hasMemory: () => false,

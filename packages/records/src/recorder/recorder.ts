@@ -131,6 +131,12 @@ export class Recorder {
     this.#ports.after(debounceMs, () => run(this.#work()));
   }
 
+  /** Records the guest even if its definitions are unchanged, because the policy that has produced them is noted later. */
+  onPolicyApplied(guest: GuestId): void {
+    this.#inputs.delete(guest);
+    this.request(guest);
+  }
+
   /**
    * Schedules recordings for guests that were adopted, migrated to this host or started manually.
    * @param active the guests that the protocol has just been told are running or paused

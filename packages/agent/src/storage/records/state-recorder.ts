@@ -97,6 +97,10 @@ export class StateRecorder implements Service {
     this.machine.request(guest);
   }
 
+  onPolicyApplied(guest: GuestId): void {
+    this.machine.onPolicyApplied(guest);
+  }
+
   onArrived(guest: GuestId): void {
     this.machine.onArrived(guest);
   }
