@@ -44,7 +44,7 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     agent#promisedBefore deletions#deletions promises#everPromised record:deletions record:promised`,
   failures: `host-guests#startFailures`,
   "accepted data": `start-check#accepted`,
-  stop: `record:stops stop-orders#changedAdverts stop-orders#commanded stop-orders#newest stop-orders#orders`,
+  stop: `record:stops stop-orders#changedAdverts stop-orders#changedOrders stop-orders#commanded stop-orders#newest stop-orders#orders`,
   placement: `record:last-runs`,
   "state record": `
     context#heldRecords context#homes context#localGuests definitions readiness#held rebuild-keeper#guests

@@ -92,7 +92,7 @@ export interface RecordExtension {
   readonly deletedId?: string;
   /** The guest was displaced, and no hypervisor has had its definition and firmware state since. */
   readonly isReturning?: true;
-  /** The mount point of each image file, by the image's path or name. */
+  /** The mount point of each image file and former disk, by the image's path or name. */
   readonly mounts?: Readonly<Record<string, string>>;
   /** The backing images of all disks. */
   readonly bases?: readonly RecordedBase[];

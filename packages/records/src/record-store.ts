@@ -85,6 +85,10 @@ export class RecordStore {
     return this.#with(`base ${path}`);
   }
 
+  formerlyOn(path: string): readonly StoredRecord[] {
+    return this.#with(`former ${path}`);
+  }
+
   /** The paths of the recorded disks and backing images with this inode number, on whichever file system. */
   pathsWithInode(inode: string): readonly string[] {
     const images = [...this.#with(`inode ${inode}`), ...this.#displaced].flatMap(imagesOf);
@@ -254,10 +258,11 @@ function imagesOf({ disks, extension }: StoredRecord) {
 
 function keysOf(record: StoredRecord | undefined): ReadonlySet<string> {
   if (record === undefined) return new Set();
-  const { displaced = [], formerNames = [] } = record.extension ?? {};
+  const { displaced = [], formerNames = [], formerDisks = [] } = record.extension ?? {};
   return new Set([
     ...record.disks.map(({ source }) => `disk ${source.place}`),
     ...record.disks.flatMap(({ backing }) => backing.map((path) => `base ${path}`)),
+    ...formerDisks.map((path) => `former ${path}`),
     ...imagesOf(record).flatMap(({ inode }) => (inode === undefined ? [] : `inode ${inode}`)),
     ...record.firmware.map(({ path }) => `firmware ${path}`),
     ...[record, ...displaced].map(({ uuid }) => `uuid ${uuid}`),

@@ -69,10 +69,6 @@ export function* describeImages(
       return here !== undefined && isSameDisk(image, here) ? [[image.path, here] as const] : [];
     }),
   );
-  const mounts = images.flatMap(({ path }) => {
-    const mount = identified.has(path) ? identified.get(path)?.mount : held?.extension?.mounts?.[path];
-    return mount === undefined ? [] : [[path, mount]];
-  });
   const retired = [
     // A refused start leaves a definition that names a deleted guest's former disk, so only a run ends that entry.
     ...(held?.extension?.retired ?? []).filter(
@@ -89,13 +85,17 @@ export function* describeImages(
   // Policy may still name the image on which the guest has begun.
   const isWritten = (place: string) => held?.extension?.bases?.some((base) => base.path === place && base.isWritten);
   const first = (held?.disks ?? []).flatMap(({ backing }) => backing.findLast(isWritten) ?? []);
-  const formerDisks = [...new Set([...(held?.extension?.formerDisks ?? []), ...first, ...gone])].filter(
-    (place) => !used.has(place),
+  const formerDisks = firstAndLast(
+    [...new Set([...(held?.extension?.formerDisks ?? []), ...first, ...gone])].filter((place) => !used.has(place)),
   );
+  const mounts = [...images.map(({ path }) => path), ...formerDisks].flatMap((path) => {
+    const mount = identified.has(path) ? identified.get(path)?.mount : held?.extension?.mounts?.[path];
+    return mount === undefined ? [] : [[path, mount]];
+  });
   return {
     change: {
       bases,
-      formerDisks: firstAndLast(formerDisks),
+      formerDisks,
       backupFiles,
       retired,
       mounts: Object.fromEntries(mounts),

@@ -1,6 +1,6 @@
 /** Applies the checks of a start to the disks that a running guest gets, since no start precedes their first write. */
 import type { GuestId } from "@berth/claims";
-import { mapDisks, parseXml, readDisk, writeXml, writtenChains } from "@berth/domain-xml";
+import { mapDisks, parseXml, readDisk, type WrittenDisk, writeXml, writtenChains } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
 import { meantRecord } from "../identity/promise-meaning.ts";
 import type { RecordStore } from "../record-store.ts";
@@ -21,15 +21,15 @@ export interface AddedDiskObstacle {
 
 /**
  * @param xml a definition, of whose disks only those are checked that the guest does not have yet
- * @param canWait whether the guest runs without those disks
+ * @param starting the disks of a start. Without them, the guest runs with its recorded disks, and can wait for these.
  */
 export function* addedDiskObstacle(
   ports: Ports,
   guest: GuestId,
   xml: string,
-  canWait = true,
+  starting?: readonly string[],
 ): Task<AddedDiskObstacle | undefined> {
-  const record = meantRecord(ports, guest);
+  const [record, canWait] = [meantRecord(ports, guest), starting === undefined];
   const added = withDisks(xml, (place) => isNewDisk(record, place));
   const parse = parseXml(added);
   const tops = (parse.ok ? writtenChains(parse.root) : []).flatMap(({ images }) => images.slice(0, 1));
@@ -53,8 +53,17 @@ export function* addedDiskObstacle(
   }
   const incomplete = yield* copyObstacle(ports, record, added, inspected);
   if (incomplete !== undefined) return incomplete;
-  const why = yield* baseOfAnother(ports, guest, added);
-  return why === undefined ? undefined : { why, isUnknown: false };
+  const harm = yield* baseOfAnother(ports, guest, added, starting ?? placesOf(record?.disks ?? []));
+  return harm && { why: harm.why, isUnknown: false };
+}
+
+/** Says why no command may change the images of a guest that is off: one that it has never had is not its own. */
+export function* foreignDisk(ports: Ports, guest: GuestId, xml: string): Task<string | undefined> {
+  const record = meantRecord(ports, guest);
+  const withheld = record && (yield* withheldDisk(ports, record, xml));
+  if (withheld !== undefined) return `${withheld.why}; ${withheld.remedy}`;
+  const added = withDisks(xml, (place) => isNewDisk(record, place));
+  return (yield* baseOfAnother(ports, guest, added, placesOf(disksOf(xml))))?.why;
 }
 
 /**
@@ -75,7 +84,7 @@ export function* withheldDisk(
   const planned = ports.promisedDisks(record.guest, record)?.planned ?? [];
   for (const { target, source } of added.filter((disk) => planned.includes(disk.source.place))) {
     const disk = withDisks(xml, (place) => place === source.place);
-    const obstacle = yield* addedDiskObstacle(ports, record.guest, disk, false);
+    const obstacle = yield* addedDiskObstacle(ports, record.guest, disk, placesOf(defined));
     const remedy = `remove that disk from the policy with \`berth detach ${guestWord(record.guest)} --disk ${target}\``;
     if (obstacle?.isUnknown === false) return { why: obstacle.why, remedy };
   }
@@ -96,6 +105,10 @@ function* writtenBase(ports: Ports, overlay: string, chain: readonly string[]): 
       return { why: `its disk ${overlay} is an overlay on ${base}, to which ${writer} writes`, isUnknown: false };
   }
   return undefined;
+}
+
+function placesOf(disks: readonly Pick<WrittenDisk, "source">[]): readonly string[] {
+  return disks.map(({ source }) => source.place);
 }
 
 function withDisks(xml: string, isKept: (place: string) => boolean): string {

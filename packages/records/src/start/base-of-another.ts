@@ -9,25 +9,56 @@ import { silentStorage } from "./chain-check.ts";
 import { aliasesOf, type LinkPorts } from "./new-disks.ts";
 
 export interface DependentPorts extends LinkPorts, MeaningPorts {
-  readonly records: MeaningPorts["records"] & Pick<RecordStore, "backedBy" | "isDiskOfAnother" | "pathsWithInode">;
+  readonly records: MeaningPorts["records"] & LinkPorts["records"] & Pick<RecordStore, "backedBy" | "isDiskOfAnother">;
 }
 
-/** Objects if a guest would begin to write to an image on which another guest is built, or to its disk by another path. */
-export function* baseOfAnother(ports: DependentPorts, guest: GuestId, xml: string): Task<string | undefined> {
-  const own = meantRecord(ports, guest);
-  // A failover only continues the writes to these disks, so a refusal would save nothing.
-  const isContinued = (place: string) => own?.extension?.off === undefined && !isNewDisk(own, place);
+export interface Harm {
+  readonly why: string;
+  /** Set if the disk is in use under another path. No operator can accept that, since neither user would see the other. */
+  readonly remedy?: string;
+}
+
+/**
+ * Objects if a guest would begin to write to an image on which a guest is built, or to a disk by a second path.
+ * @param beside the disks that the guest has together with those of `xml`
+ */
+export function* baseOfAnother(
+  ports: DependentPorts,
+  guest: GuestId,
+  xml: string,
+  beside?: readonly string[],
+): Task<Harm | undefined> {
+  const [own, disks] = [meantRecord(ports, guest), disksOf(xml)];
+  const present = beside ?? disks.map(({ source }) => source.place);
   const isCurrent = (other: StoredRecord) =>
     guestsOfUuid(ports, other.uuid).some(({ record, state }) => record === other && state !== "deleted");
   const places: string[] = [];
-  for (const { source } of disksOf(xml).filter((disk) => !isContinued(disk.source.place))) {
-    const aliases = yield* aliasesOf(ports, own, source.place);
-    if ("unreadable" in aliases) return silentStorage(aliases.unreadable);
-    // Later claims of a disk on a share know only its path, so all its guests must use the same one.
-    const taken = aliases.find((path) => path !== source.place && ports.records.isDiskOfAnother(path, guest));
-    if (taken !== undefined)
-      return `its disk ${source.place} is the same image as ${taken}, which is the disk of another guest`;
+  for (const { target, source } of disks) {
+    const { place } = source;
+    const isNew = isNewDisk(own, place);
+    // A failover only continues the writes to these disks, so a refusal would save nothing.
+    if (!isNew && own?.extension?.off === undefined) continue;
+    const aliases = isNew || mayHaveAlias(ports, own, place) ? yield* aliasesOf(ports, undefined, place) : [place];
+    if ("unreadable" in aliases) return { why: silentStorage(aliases.unreadable) };
     places.push(...aliases);
+    if (!isNew) continue;
+    // Later claims of a disk on a share know only its path, so all its guests must use the same one.
+    const taken = aliases.find((path) => path !== place && ports.records.isDiskOfAnother(path, guest));
+    if (taken !== undefined)
+      return {
+        why: `its disk ${place} is the same image as ${taken}, which is the disk of another guest or of a deleted one`,
+        remedy: "give it a copy, or name that path to hand the disk over",
+      };
+    const twin = own?.disks.find(
+      (disk) =>
+        disk.target !== target &&
+        disk.source.place !== place &&
+        present.includes(disk.source.place) &&
+        !isNewDisk(own, disk.source.place) &&
+        [disk.source.place, ...disk.backing].some((path) => aliases.includes(path)),
+    );
+    if (twin !== undefined)
+      return { why: `its disk ${place} is already an image of its disk ${twin.target}`, remedy: "give it a copy" };
   }
   for (const place of places)
     for (const other of [...ports.records.backedBy(place), ...ports.records.displaced]) {
@@ -38,7 +69,13 @@ export function* baseOfAnother(ports: DependentPorts, guest: GuestId, xml: strin
       const found = yield* ports.inspectDisks(overlays.map((each) => each.source));
       if (found.every(({ status }) => status.is === "missing")) continue;
       const whose = meantRecord(ports, other.guest) === other ? other.guest : `an earlier guest named ${other.guest}`;
-      return `its disk ${place} is a backing image of ${whose}, whose data a write to it would corrupt`;
+      return { why: `its disk ${place} is a backing image of ${whose}, whose data a write to it would corrupt` };
     }
   return undefined;
+}
+
+/** Spares the start of a stopped guest a look at its storage, unless some record has its disk's inode at another path. */
+function mayHaveAlias({ records }: DependentPorts, own: StoredRecord | undefined, place: string): boolean {
+  const { inode } = own?.disks.find(({ source }) => source.place === place) ?? {};
+  return inode !== undefined && records.pathsWithInode(inode).some((path) => path !== place);
 }

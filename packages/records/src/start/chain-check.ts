@@ -8,7 +8,7 @@ import type { StateRecord, StoredRecord } from "../state-record.ts";
 import { all, type Task } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { belowOverlay } from "./data-check.ts";
-import { aliasesOf, formerOverlays, type LinkPorts, type PathSearch } from "./new-disks.ts";
+import { aliasesOf, formerOverlays, isNewPath, type LinkPorts, type PathSearch } from "./new-disks.ts";
 import { outdatedCopy } from "./outdated-copy.ts";
 
 export type KnownPaths = Pick<ReadonlySet<string>, "has">;
@@ -147,9 +147,14 @@ export function* overlaysOf(
     if (newer === undefined) return { unreadable: disk };
     for (const each of newer) overlays.add(each);
   }
-  const former = yield* formerOverlays(ports, record, disk, canWait);
-  if ("unreadable" in former) return former;
-  return [...new Set([...overlays, ...former])].filter((each) => !known.has(each));
+  const earlierUsers = isNewPath(record, disk) ? aliases.flatMap((path) => ports.records.formerlyOn(path)) : [];
+  for (const user of new Set([record, ...earlierUsers])) {
+    const former = yield* formerOverlays(ports, user, disk, canWait);
+    if (!("unreadable" in former)) for (const each of former) overlays.add(each);
+    // A new guest may have reused the path, and another's lost storage must not keep it off.
+    else if (user === record || canWait) return former;
+  }
+  return [...overlays].filter((each) => !known.has(each));
 }
 
 /** Finds newer overlays of `path`. Skips those that the guest has left, unless written again, as by a later backup. */

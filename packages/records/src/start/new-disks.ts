@@ -7,7 +7,7 @@ import type { Task } from "../task.ts";
 import { isNewDisk } from "../written-disks.ts";
 
 export interface LinkPorts extends Pick<DiskPorts, "inspectDisks"> {
-  readonly records: Pick<RecordStore, "pathsWithInode">;
+  readonly records: Pick<RecordStore, "pathsWithInode" | "formerlyOn">;
   /** Undefined if the path cannot be resolved. Absent where there are no links. */
   realPath?(path: string): Task<string | undefined>;
 }
@@ -15,7 +15,8 @@ export interface LinkPorts extends Pick<DiskPorts, "inspectDisks"> {
 /** The paths that were found, or the image that could not be examined. */
 export type PathSearch = readonly string[] | { readonly unreadable: string };
 
-const isNewPath = (record: StateRecord | undefined, path: string) => path.startsWith("/") && isNewDisk(record, path);
+export const isNewPath = (record: StateRecord | undefined, path: string) =>
+  path.startsWith("/") && isNewDisk(record, path);
 
 /**
  * Returns the path and, for a new disk, the others by which guests may know that image: the target of a link, and each
@@ -50,12 +51,17 @@ export function* formerOverlays(
   const former = had.filter((each) => each.startsWith("/") && each !== path);
   if (former.length === 0 || !isNewPath(record, path)) return [];
   const [base, ...found] = yield* ports.inspectDisks([path, ...former].map(sourceAt));
-  const isStrict = canWait || had.includes(path) || found.some((each) => isSameImage(base, each));
+  const hasHad = had.includes(path) || found.some((each) => isSameImage(base, each));
+  const isStrict = canWait || hasHad;
   const overlays: string[] = [];
   for (const [index, each] of former.entries()) {
     const isLater = (found[index]?.stamp?.modifiedMs ?? -1) >= (base?.stamp?.modifiedMs ?? Number.POSITIVE_INFINITY);
     const chain = isLater ? yield* ports.backingChain(each) : [];
     if (isStrict && (chain === undefined || found[index]?.status.is === "unknown")) return { unreadable: each };
+    // An empty mount point proves no deletion.
+    const { status, mount } = found[index] ?? {};
+    if (hasHad && status?.is === "missing" && mount !== (record?.extension?.mounts?.[each] ?? mount))
+      return { unreadable: each };
     const below = chain?.length ? yield* ports.inspectDisks(chain.map(sourceAt)) : [];
     if (below.some((image) => isSameImage(base, image))) overlays.push(each);
   }

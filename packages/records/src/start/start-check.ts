@@ -24,7 +24,7 @@ import type { StateRecord, StoredRecord } from "../state-record.ts";
 import { storageOf } from "../state-record.ts";
 import { all, attempt, type Task, unwrap } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
-import { type AddedDiskObstacle, addedDiskObstacle, withheldDisk } from "./added-disks.ts";
+import { type AddedDiskObstacle, addedDiskObstacle, foreignDisk, withheldDisk } from "./added-disks.ts";
 import { type BaseObstacle, baseObstacles, withUnrecordedChains } from "./base-check.ts";
 import { baseOfAnother, type DependentPorts } from "./base-of-another.ts";
 import { type ChainPorts, checkChain, isAboveRecord, isBarrier, type Overlay } from "./chain-check.ts";
@@ -93,6 +93,8 @@ export interface StartVerdict {
   readonly remedy?: string;
   /** The start would write to another guest's data, which is not disposable even if this guest's is. */
   readonly harmsAnother?: boolean;
+  /** Not even an operator can waive the obstacle. */
+  readonly isFinal?: boolean;
 }
 
 /** An operator's permission to start from other data. The next start consumes it. */
@@ -247,11 +249,11 @@ export class StartCheck {
   }
 
   /** Enforces a verdict. A waived obstacle is only logged. @throws Refusal if the obstacle is not waived */
-  enforce(guest: GuestId, { obstacle, overlays = [], remedy, harmsAnother }: StartVerdict): void {
+  enforce(guest: GuestId, { obstacle, overlays = [], remedy, harmsAnother, isFinal }: StartVerdict): void {
     if (obstacle === undefined) return;
     const { self } = this.#ports;
     const waiver = harmsAnother && this.acceptanceOf(guest) === undefined ? undefined : this.waiver(guest);
-    if (waiver === undefined || overlays.some(isBarrier)) {
+    if (waiver === undefined || isFinal || overlays.some(isBarrier)) {
       if (remedy !== undefined) throw new Refusal(`${obstacle}; ${remedy}`);
       if (overlays.length > 0) this.#overlaidUntilMs.set(guest, this.#ports.nowMs() + refusalWatchMs);
       if (overlays.some(isBarrier)) throw new Refusal(`${obstacle}; see \`berth get jobs\``);
@@ -435,9 +437,9 @@ export class StartCheck {
     const { inspected, ...verdict } = yield* checkChain(ports, guest, record, xml, passed);
     if (verdict.overlays?.some(isBarrier)) return verdict;
     const incomplete = inspected && (yield* this.#copyObstacle(guest, xml, inspected));
-    const own = verdict.obstacle ?? incomplete?.why;
-    const harm = own === undefined || ports.isDisposable(guest) ? yield* baseOfAnother(ports, guest, xml) : undefined;
-    const obstacle = harm ?? own;
+    // The harm comes first, or an operator who accepts the guest's own obstacle would never hear of it.
+    const harm = yield* baseOfAnother(ports, guest, xml);
+    const obstacle = harm?.why ?? verdict.obstacle ?? incomplete?.why;
     const withheld = obstacle === undefined ? undefined : record && (yield* withheldDisk(ports, record, xml));
     const untilMs = ports.nowMs() + refusalWatchMs;
     // The refusal of a withheld disk is not remembered, because it would outlast the disk's removal from the policy.
@@ -447,14 +449,19 @@ export class StartCheck {
     return {
       ...verdict,
       obstacle: withheld?.why ?? obstacle,
+      ...(harm && { harmsAnother: true }),
+      ...(harm?.remedy !== undefined && { remedy: harm.remedy, isFinal: true }),
       ...(withheld && { remedy: withheld.remedy }),
-      ...(harm !== undefined && { harmsAnother: true }),
     };
   }
 
   /** Says why the guest must not get a further disk. @param disk the XML of the device */
   addedDiskObstacle(guest: GuestId, disk: string): Task<AddedDiskObstacle | undefined> {
     return addedDiskObstacle(this.#ports, guest, `<domain><devices>${disk}</devices></domain>`);
+  }
+
+  foreignDisk(guest: GuestId, xml: string): Task<string | undefined> {
+    return foreignDisk(this.#ports, guest, xml);
   }
 
   /**

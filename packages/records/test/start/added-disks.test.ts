@@ -17,6 +17,8 @@ interface World {
   /** The guest once ran on /former, an overlay of /b, which was last written at this time. /b has the time 1. */
   readonly formerMs?: number;
   readonly formerDisks?: readonly string[];
+  /** /former is missing from this mount. It was on /nas. */
+  readonly missingFrom?: string;
   /** The probe of /former that gets no answer. */
   readonly silent?: "status" | "header";
   /** The target of the link /b, or null if it cannot be resolved. */
@@ -46,7 +48,10 @@ function judge({ overlays = [], isCut = false, others = [], planned = ["/a", "/b
   const record = guest(
     "web",
     "a.1",
-    { ...(formerMs !== undefined && { formerDisks }), ...(isUnopened && { unopened: ["/b"] }) },
+    {
+      ...(formerMs !== undefined && { formerDisks, mounts: { "/former": "/nas" } }),
+      ...(isUnopened && { unopened: ["/b"] }),
+    },
     { xml, disks: [disk("/a"), ...(isUnopened ? [disk("/b", { target: "vdb" })] : [])] },
   );
   const ports = {
@@ -62,7 +67,9 @@ function judge({ overlays = [], isCut = false, others = [], planned = ["/a", "/b
           ids: [],
           status: { is: (place === "/b" && status) || "present", why: "no response" },
           path: place,
-          stamp: { bytes: 9, modifiedMs: place === "/former" ? formerMs : 1 },
+          stamp: { bytes: 9, modifiedMs: place === "/former" ? (formerMs ?? 1) : 1 },
+          ...(place === "/former" &&
+            world.missingFrom && { status: { is: "missing" }, mount: world.missingFrom, stamp: undefined }),
           ...(place === "/former" && silent === "status" && { status: { is: "unknown" }, stamp: undefined }),
         })),
       ),
@@ -107,6 +114,8 @@ test.each<[World, string]>([
   [{ formerMs: 1 }, "its disk /b is the base of the overlay /former"],
   [{ real: "/t", others: builtOn("/t") }, "its disk /t is a backing image of copy"],
   [{ isCut: true }, "its disk /b is incomplete"],
+  [{ real: "/a" }, "its disk /b is already an image of its disk vda"],
+  [{ others: [guest("db", "c.1", { formerDisks: ["/b", "/former"] })] }, "is the base of the overlay /former"],
   [{ others: builtOn("/b") }, "its disk /b is a backing image of copy"],
 ])("a running guest neither gets a disk that a start would refuse, nor is forecast to start: %#", (world, why) => {
   expect(judge(world)).toMatchObject({
@@ -162,6 +171,20 @@ test.each(["status", "header"] as const)(
     expect(judge({ formerMs: 1, silent, formerDisks: ["/former"] })).toMatchObject({ added, start: [] });
   },
 );
+
+test("a former disk waits while a possible overlay is missing from an empty mount point, but not once it is deleted", () => {
+  expect(judge({ formerMs: 1, missingFrom: "/" })).toMatchObject({
+    added: { isUnknown: true },
+    start: { unreadable: "/former" },
+  });
+  expect(judge({ formerMs: 1, missingFrom: "/nas" })).toMatchObject({ added: undefined, start: [] });
+  expect(judge({ formerMs: 1, missingFrom: "/", formerDisks: ["/former"] }).added).toBeUndefined();
+});
+
+test("another guest's lost storage keeps no guest from starting", () => {
+  const others = [guest("db", "c.1", { formerDisks: ["/b", "/former"] })];
+  expect(judge({ others, silent: "status" })).toMatchObject({ added: { isUnknown: true }, start: [] });
+});
 
 test("a disk that policy has withdrawn is not withheld", () => {
   expect(judge({ planned: ["/a"], isCut: true }).forecast).toBeUndefined();

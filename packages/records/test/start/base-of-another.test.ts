@@ -14,7 +14,7 @@ const built = (change: Partial<StoredRecord> = {}, shared = false) =>
 function obstacle(records: readonly StoredRecord[], displaced: readonly StoredRecord[] = [], is = "present") {
   const inspectDisks = () => immediately(() => [{ status: { is } }]);
   const ports = { ...plainPolicy, self: "h1", records: storeOf(records, displaced), inspectDisks };
-  return startingHost().finish(baseOfAnother(ports as never, "base", definition("/a")));
+  return startingHost().finish(baseOfAnother(ports as never, "base", definition("/a")))?.why;
 }
 
 test.each<[string, StoredRecord[], boolean]>([

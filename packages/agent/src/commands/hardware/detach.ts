@@ -31,9 +31,9 @@ async function plan(
   const guest = await RemoteGuest.find(name, fleet);
   // The device may be the one that keeps the guest from failing over.
   const known = (await guestHosts(fleet)).away.includes(guest.host) ? undefined : await knownDevices(guest);
-  const devices = known ? { ...known, statesFirstDisk: true } : await promisedDevices(guest);
+  const devices = known ? { ...known, firstDisk: undefined } : await promisedDevices(guest);
   const { key, text, wanted } = choose(name, candidates(name, device.kind, devices), device.kind, device.name ?? true);
-  if (devices.statesFirstDisk && key === devices.disks.find(({ writable }) => writable)?.target)
+  if (key === (devices.firstDisk ?? devices.disks.find(({ writable }) => writable)?.target))
     throw new AgentError("REFUSED", `${key} is the first disk of ${name}, from which it probably boots`, {
       remedy: "To remove it anyway, use `berth policy edit`.",
     });
@@ -54,7 +54,7 @@ async function plan(
 function candidates(
   name: string,
   kind: Kind,
-  known: Pick<KnownDevices, "disks" | "nics"> & Partial<Pick<KnownDevices, "images">>,
+  known: Pick<KnownDevices, "disks" | "nics" | "images">,
 ): readonly Candidate[] {
   if (kind === "disk" || kind === "cdrom")
     return known.disks
@@ -65,7 +65,7 @@ function candidates(
         text:
           kind === "cdrom"
             ? `The drive ${key} of ${name} is emptied`
-            : `${name} loses its disk ${key}, whose image ${known.images?.get(key) ?? source} is kept`,
+            : `${name} loses its disk ${key}, whose image ${known.images.get(key) ?? source} is kept`,
         wanted: { target: key, present: false },
       }));
   return known.nics

@@ -1,4 +1,5 @@
 import { descend, deviceKey, devicesIn, guestHardware } from "@berth/domain-xml";
+import { disksOf } from "@berth/records/written-disks";
 import type { Hardware } from "../../guests/guest-calls.ts";
 import { statedDevices } from "../../jobs/policy-edits/hardware-edits.ts";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
@@ -51,10 +52,12 @@ export async function knownDevices(guest: RemoteGuest): Promise<KnownDevices> {
   };
 }
 
-/** The devices that policy states for a guest. They can be removed even if the guest's host cannot be asked. */
+/** What policy and the record tell of a guest whose host cannot be asked. Policy may omit its first disk. */
 export async function promisedDevices(guest: RemoteGuest) {
   const promise = promiseIn((await guest.fleet.snapshot()).policy, guest);
-  return { ...guestHardware(statedDevices(promise)), statesFirstDisk: promise?.resources.spec !== undefined };
+  const recorded = disksOf(guest.fleet.backups?.recordOf(guest.name)?.xml ?? "");
+  const images = new Map(recorded.map(({ target, source }) => [target, source.place]));
+  return { ...guestHardware(statedDevices(promise)), images, firstDisk: recorded[0]?.target };
 }
 
 function promiseIn({ promises }: AgentSnapshot["policy"], guest: RemoteGuest) {

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import type { GuestId } from "@berth/claims";
 import { withFollowedPolicy } from "@berth/host-policy/rollout/followed-policy";
-import { fingerprintOf, isSameDisk, sourceAt } from "@berth/records/disks";
+import { type FoundDisk, fingerprintOf, isSameDisk, isSameImage, sourceAt } from "@berth/records/disks";
 import { AgentError, conditionOf, reasonOf } from "@berth/runtime/agent-error";
 import { backingChain, type DiskSource, diskHost } from "@berth/storage";
 import { writtenPaths } from "../../converge/new-guest-policy.ts";
@@ -79,14 +79,20 @@ export async function localImageUsers(
     deps,
     uses.map(({ source }) => source),
   );
+  // On a share, an image's ids name its path. Only its file on this host shows which other paths lead to it.
+  const inodes = new Set(found.flatMap(({ inode }) => inode ?? []));
+  const linked = images.filter(({ inode }) => inodes.has(inode ?? ""));
+  const files = await inspect(
+    deps,
+    linked.map(({ path }) => path),
+  );
   return images.flatMap((image) => {
-    const use =
-      uses[
-        found.findIndex(
-          (here, index) =>
-            [here.path, wirePath(uses[index]?.source.place ?? "")].includes(image.path) || isSameDisk(image, here),
-        )
-      ];
+    const file = files[linked.indexOf(image)];
+    const isUsedAt = (here: FoundDisk, index: number) =>
+      [here.path, wirePath(uses[index]?.source.place ?? "")].includes(image.path) ||
+      isSameDisk(image, here) ||
+      (file !== undefined && isSameDisk(image, file) && isSameImage(file, here));
+    const use = uses[found.findIndex(isUsedAt)];
     return use === undefined ? [] : { path: image.path, guest: use.guest };
   });
 }

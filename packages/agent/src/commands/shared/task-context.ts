@@ -35,7 +35,10 @@ export interface TaskDependencies
   readonly hypervisors: Pick<HostHypervisors, "of" | "uriOf" | "hasMemory" | "connections">;
   readonly records: Pick<StateRecordStore, "get" | "guests" | "withFirmwareAt">;
   readonly startCheck: IdentityCheck &
-    Pick<StartCheck, "addedDiskObstacle" | "baseObstacles" | "dataObstacles" | "incompleteCopy" | "reverting">;
+    Pick<
+      StartCheck,
+      "addedDiskObstacle" | "baseObstacles" | "dataObstacles" | "foreignDisk" | "incompleteCopy" | "reverting"
+    >;
   readonly recorder: Pick<StateRecorder, "machine" | "aboutToCommit" | "endStop">;
   readonly preparer: Pick<StartPreparer, "redefine">;
   readonly backups: BackupStore;
@@ -259,6 +262,12 @@ export async function freePath(deps: TaskDependencies, stem: string, extension =
 /** Names the command for a logical volume, which Berth does not change because other hosts may share its group. */
 export function lvmHint(path: string | undefined, command: string): string {
   return /^\/dev\/[^/]+\/[^/]+$/.test(path ?? "") ? `, on LVM with \`${command} ${path}\`` : "";
+}
+
+/** Policy can add a disk that a start would refuse, and the definition of a guest that is off then has it. */
+export async function requireOwnDisks(deps: TaskDependencies, guest: GuestId, definition: XmlElement) {
+  const why = await promiseOf(deps.startCheck.foreignDisk(guest, writeXml(definition)));
+  if (why !== undefined) throw refusal(`the disks of ${guest} cannot be changed, because ${why}`);
 }
 
 /** A copy, a snapshot or a growth would turn half a disk into one that looks complete. */

@@ -18,6 +18,7 @@ import {
   refusal,
   requireCompleteDisks,
   requireImages,
+  requireOwnDisks,
   type TaskControl,
   type TaskDependencies,
   type TaskPlanner,
@@ -54,7 +55,7 @@ export function diskPlanner<Task extends GuestTask>(
 }
 
 /** Which checks of a start the present disks of a stopped guest must pass. */
-export type DiskChecks = "all" | "may-be-incomplete" | "none";
+export type DiskChecks = "all" | "only-read" | "may-be-incomplete" | "none";
 
 /** Refuses a guest that is neither running nor stopped here. `use` gets its images if it has a process. */
 export async function withSettledGuest<Result>(
@@ -105,12 +106,13 @@ async function requireSettled(deps: TaskDependencies, guest: GuestId, isActive: 
   if (elsewhere !== undefined) throw refusal(`the state of ${guest} is not here: ${elsewhere.why}`);
 }
 
-/** Makes those checks of a start that keep a task from damaging a backup, or from hiding half a copy. */
+/** Makes those checks of a start that keep a task from damaging a backup or another guest, or from hiding half a copy. */
 async function requireSoundDisks(deps: TaskDependencies, guest: GuestId, checks: DiskChecks): Promise<void> {
   const next = checks === "none" ? undefined : await nextDefinition(deps, guest);
   if (next === undefined) return;
   await refuseBackupFiles(next, diskHost(deps.policy.resolveVolume));
-  if (checks === "all") await requireCompleteDisks(deps, guest, next);
+  if (checks !== "may-be-incomplete") await requireCompleteDisks(deps, guest, next);
+  if (checks !== "only-read") await requireOwnDisks(deps, guest, next);
 }
 
 async function run(deps: TaskDependencies, guest: GuestId, planned: PlannedTask, control: TaskControl): Promise<void> {

@@ -86,6 +86,10 @@ export class StateRecordStore {
     return this.machine.backedBy(path);
   }
 
+  formerlyOn(path: string): readonly StoredRecord[] {
+    return this.machine.formerlyOn(path);
+  }
+
   pathsWithInode(inode: string): readonly string[] {
     return this.machine.pathsWithInode(inode);
   }
