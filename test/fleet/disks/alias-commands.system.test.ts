@@ -58,8 +58,9 @@ test("no command on a stopped guest changes another guest's disk that policy has
 
 test("the first disk of a guest in a pool is not detached while its host is dead", async () => {
   await sh("mkdir -m 777 main");
+  await on("h3").sh("ip link add br0 up type bridge");
   await run(`pool add main dir:${nasPath}/main`);
-  await run("new app --pool main --pxe --bridge br0 --memory 64M --cpus 1 --disk 4M --host h3");
+  await run("new app --pool main --pxe --bridge br0 --memory 64M --cpus 1 --disk 4M --host h3 --push");
   await on("h3").runs("app");
   await run("stop app --yes");
   await fleet().host("h3").powerCut();
