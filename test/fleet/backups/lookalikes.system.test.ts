@@ -21,7 +21,7 @@ test("a guest on the path of one that was deleted without its disk does not get 
   await backups.create("blog");
   await backups.berth("backup create blog");
   await backups.berth("delete blog --yes");
-  await expect.poll(() => backups.site.sh("cat backup/*/*/*/deleted.json"), soon).toContain('"version":1');
+  await expect.poll(() => backups.berth("get former-guests"), soon).toContain("blog");
   await backups.site.sh("mv blog.qcow2 blog.old");
   await backups.create("blog");
   await backups.berth("set blog --pool p --yes");
