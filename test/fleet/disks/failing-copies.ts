@@ -43,6 +43,12 @@ export function testFailingCopies(faults: readonly StorageFault[], { isFuse }: {
     await expect.poll(async () => [await stateOf(guest), await files()], soon).toEqual(before);
   }
 
+  let added: Promise<string> | undefined;
+  const addPool = () => {
+    added ??= run(`pool add thin dir:${storage.path}/pool`);
+    return added;
+  };
+
   afterEach(() => sh(storage.repair()));
 
   describe.each(faults)("storage with the fault %s", (fault) => {
@@ -77,12 +83,6 @@ export function testFailingCopies(faults: readonly StorageFault[], { isFuse }: {
     });
 
     if (isFuse) {
-      let added: Promise<string> | undefined;
-      const addPool = () => {
-        added ??= run(`pool add thin dir:${storage.path}/pool`);
-        return added;
-      };
-
       test("fails a new guest", async () => {
         await addPool();
         const hardware = `--bridge br0 --memory 128M --cpus 1 --disk 16M --password-file ${nasPath}/password`;
