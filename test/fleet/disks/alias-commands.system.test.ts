@@ -23,8 +23,9 @@ test("a guest does not get its own disk by another path", async () => {
   expect(await run(`attach gold --disk ${nasPath}/linked/gold.qcow2`, 6)).toContain("already an image of its disk vda");
 });
 
-test("no operator can start a guest on a link to another guest's disk", async () => {
-  addGuest("twin", "link.qcow2");
+test("a guest on a hard link to another guest's disk is not offered `accept-data`", async () => {
+  await sh("ln db.qcow2 hard.qcow2");
+  addGuest("twin", "hard.qcow2");
   await expect.poll(() => run("explain twin"), soon).toContain("give it a copy");
   expect(await run("explain twin")).not.toContain("accept-data");
   fleet().setPolicy(fleet().promises.filter(({ name }) => name !== "twin"));
@@ -34,7 +35,7 @@ test("a template neither starts nor loses its image while a guest is built on it
   await run("stop gold --yes");
   await sh(`qemu-img create -f qcow2 -F qcow2 -b ${nasPath}/linked/gold.qcow2 copy.qcow2; chmod 666 copy.qcow2`);
   addGuest("copy", "copy.qcow2");
-  await expect.poll(() => run("get guests copy"), soon).toMatch(/copy +running/);
+  await expect.poll(() => run("get guests copy"), soon).toMatch(/copy +h. +running/);
   await run("policy push /etc/berth/policy --wait --yes");
   await run("stop copy --yes");
   await run("start gold --no-wait");

@@ -38,6 +38,14 @@ test.each<[string, StoredRecord[], boolean]>([
   expect(obstacle(records) ?? "").toMatch(isRefused ? /image of .*copy/ : /^$/);
 });
 
+test("no operator can accept a second path to another guest's disk", () => {
+  const { startCheck } = startingHost();
+  startCheck.accept("db", "ann", false);
+  const verdict = { obstacle: "it is in use", harmsAnother: true };
+  expect(() => startCheck.enforce("db", verdict)).not.toThrow();
+  expect(() => startCheck.enforce("db", { ...verdict, isFinal: true, remedy: "copy it" })).toThrow("use; copy it");
+});
+
 test("a former guest's disk is protected after its name has gone to another, until it is deleted", () => {
   const records = [stopped, succession(built(), guest("copy", "c.1"))];
   expect(obstacle(records, [built()])).toContain("an earlier guest named copy");
