@@ -39,7 +39,7 @@ test.each<[string, StoredRecord[], boolean]>([
 });
 
 test("no operator can accept a second path to another guest's disk", () => {
-  const { startCheck } = startingHost();
+  const { check: startCheck } = startingHost();
   startCheck.accept("db", "ann", false);
   const verdict = { obstacle: "it is in use", harmsAnother: true };
   expect(() => startCheck.enforce("db", verdict)).not.toThrow();
