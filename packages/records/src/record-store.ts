@@ -85,6 +85,10 @@ export class RecordStore {
     return this.#with(`base ${path}`);
   }
 
+  withDiskAt(path: string): readonly StoredRecord[] {
+    return this.#with(`disk ${path}`);
+  }
+
   formerlyOn(path: string): readonly StoredRecord[] {
     return this.#with(`former ${path}`);
   }

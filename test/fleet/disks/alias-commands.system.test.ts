@@ -38,6 +38,8 @@ test("a template neither starts nor loses its image while a guest is built on it
   await expect.poll(() => run("get guests copy"), soon).toMatch(/copy +h. +running/);
   await run("policy push /etc/berth/policy --wait --yes");
   await run("stop copy --yes");
+  for (const command of ["snapshot create gold one", "set gold --disk 16M"])
+    expect(await run(command, 6)).toContain("is a backing image of copy");
   await run("start gold --no-wait");
   await expect.poll(() => run("explain gold"), soon).toContain("is a backing image of copy");
   expect(await run("delete gold --disks --yes")).toContain("copy uses it");

@@ -7,7 +7,7 @@ import type { RecordStore } from "../record-store.ts";
 import type { StateRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
 import { disksOf, isNewDisk } from "../written-disks.ts";
-import { baseOfAnother, type DependentPorts } from "./base-of-another.ts";
+import { baseOfAnother, type DependentPorts, diskOfAnother } from "./base-of-another.ts";
 import { type ChainPorts, overlaysOf, silentStorage } from "./chain-check.ts";
 import { type CopyPorts, copyObstacle } from "./copy-check.ts";
 import { aliasesOf } from "./new-disks.ts";
@@ -57,13 +57,12 @@ export function* addedDiskObstacle(
   return harm && { why: harm.why, isUnknown: false };
 }
 
-/** Says why no command may change the images of a guest that is off: one that it has never had is not its own. */
-export function* foreignDisk(ports: Ports, guest: GuestId, xml: string): Task<string | undefined> {
+/** Says why a command must not use the disks of a guest that is off: they are not all its own, or others rest on them. */
+export function* foreignDisk(ports: Ports, guest: GuestId, xml: string, writes: boolean): Task<string | undefined> {
   const record = meantRecord(ports, guest);
   const withheld = record && (yield* withheldDisk(ports, record, xml));
   if (withheld !== undefined) return `${withheld.why}; ${withheld.remedy}`;
-  const added = withDisks(xml, (place) => isNewDisk(record, place));
-  return (yield* baseOfAnother(ports, guest, added, placesOf(disksOf(xml))))?.why;
+  return writes ? (diskOfAnother(ports, guest, xml) ?? (yield* baseOfAnother(ports, guest, xml))?.why) : undefined;
 }
 
 /**

@@ -9,12 +9,12 @@ import { silentStorage } from "./chain-check.ts";
 import { aliasesOf, type LinkPorts } from "./new-disks.ts";
 
 export interface DependentPorts extends LinkPorts, MeaningPorts {
-  readonly records: MeaningPorts["records"] & LinkPorts["records"] & Pick<RecordStore, "backedBy" | "isDiskOfAnother">;
+  readonly records: MeaningPorts["records"] & LinkPorts["records"] & Pick<RecordStore, "backedBy" | "withDiskAt">;
 }
 
 export interface Harm {
   readonly why: string;
-  /** Set if the disk is in use under another path. No operator can accept that, since neither user would see the other. */
+  /** Set if a present guest would lose data, which no operator can accept. */
   readonly remedy?: string;
 }
 
@@ -30,8 +30,6 @@ export function* baseOfAnother(
 ): Task<Harm | undefined> {
   const [own, disks] = [meantRecord(ports, guest), disksOf(xml)];
   const present = beside ?? disks.map(({ source }) => source.place);
-  const isCurrent = (other: StoredRecord) =>
-    guestsOfUuid(ports, other.uuid).some(({ record, state }) => record === other && state !== "deleted");
   const places: string[] = [];
   for (const { target, source } of disks) {
     const { place } = source;
@@ -43,18 +41,18 @@ export function* baseOfAnother(
     places.push(...aliases);
     if (!isNew) continue;
     // Later claims of a disk on a share know only its path, so all its guests must use the same one.
-    const taken = aliases.find((path) => path !== place && ports.records.isDiskOfAnother(path, guest));
-    if (taken !== undefined)
-      return {
-        why: `its disk ${place} is the same image as ${taken}, which is the disk of another guest or of a deleted one`,
-        remedy: "give it a copy, or name that path to hand the disk over",
-      };
+    for (const path of aliases.filter((each) => each !== place)) {
+      const users = otherUsers(ports, guest, path);
+      const why = `its disk ${place} is the same image as ${path}, which is the disk of`;
+      if (users.some((user) => isCurrent(ports, user)))
+        return { why: `${why} another guest`, remedy: "give it a copy, or name that path to hand the disk over" };
+      if (users.length > 0) return { why: `${why} a deleted guest, and a rollback could bring that one back` };
+    }
     const twin = own?.disks.find(
       (disk) =>
         disk.target !== target &&
         disk.source.place !== place &&
         present.includes(disk.source.place) &&
-        !isNewDisk(own, disk.source.place) &&
         [disk.source.place, ...disk.backing].some((path) => aliases.includes(path)),
     );
     if (twin !== undefined)
@@ -64,14 +62,38 @@ export function* baseOfAnother(
     for (const other of [...ports.records.backedBy(place), ...ports.records.displaced]) {
       const isHere = other.host === versionHost(ports.self);
       const overlays = other.disks.filter(({ backing, shared }) => backing.includes(place) && (shared || isHere));
-      if (overlays.length === 0 || (own && idOf(own) === idOf(other)) || !isCurrent(other)) continue;
+      if (overlays.length === 0 || (own && idOf(own) === idOf(other)) || !isCurrent(ports, other)) continue;
       // Nothing records the deletion of a displaced guest's disks.
       const found = yield* ports.inspectDisks(overlays.map((each) => each.source));
       if (found.every(({ status }) => status.is === "missing")) continue;
       const whose = meantRecord(ports, other.guest) === other ? other.guest : `an earlier guest named ${other.guest}`;
-      return { why: `its disk ${place} is a backing image of ${whose}, whose data a write to it would corrupt` };
+      const why = `its disk ${place} is a backing image of ${whose}, whose data a write to it would corrupt`;
+      const hasRun = overlays.some((each) => !isNewDisk(other, each.source.place));
+      return hasRun ? { why, remedy: "use a clone of it instead, or first delete that guest" } : { why };
     }
   return undefined;
+}
+
+/** Objects if a disk that the guest has never had is another's. A start needs no such check, because it claims the disk. */
+export function diskOfAnother(ports: DependentPorts, guest: GuestId, xml: string): string | undefined {
+  const own = meantRecord(ports, guest);
+  for (const { source } of disksOf(xml).filter((disk) => isNewDisk(own, disk.source.place))) {
+    const isSame = ({ host, disks }: StoredRecord) =>
+      host === versionHost(ports.self) || disks.some((disk) => disk.shared && disk.source.place === source.place);
+    const user = otherUsers(ports, guest, source.place).find((each) => isCurrent(ports, each) && isSame(each));
+    if (user !== undefined) return `its disk ${source.place} is a disk of ${user.guest}`;
+  }
+  return undefined;
+}
+
+/** A record under one of the guest's former names is its own. */
+function otherUsers(ports: DependentPorts, guest: GuestId, path: string): readonly StoredRecord[] {
+  const own = meantRecord(ports, guest);
+  return ports.records.withDiskAt(path).filter((each) => each.guest !== guest && !(own && idOf(own) === idOf(each)));
+}
+
+function isCurrent(ports: DependentPorts, other: StoredRecord): boolean {
+  return guestsOfUuid(ports, other.uuid).some(({ record, state }) => record === other && state !== "deleted");
 }
 
 /** Spares the start of a stopped guest a look at its storage, unless some record has its disk's inode at another path. */

@@ -151,8 +151,8 @@ export function* overlaysOf(
   for (const user of new Set([record, ...earlierUsers])) {
     const former = yield* formerOverlays(ports, user, disk, canWait);
     if (!("unreadable" in former)) for (const each of former) overlays.add(each);
-    // A new guest may have reused the path, and another's lost storage must not keep it off.
-    else if (user === record || canWait) return former;
+    // Another guest's retired storage would block the disk for good.
+    else if (user === record) return former;
   }
   return [...overlays].filter((each) => !known.has(each));
 }

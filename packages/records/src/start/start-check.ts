@@ -460,8 +460,8 @@ export class StartCheck {
     return addedDiskObstacle(this.#ports, guest, `<domain><devices>${disk}</devices></domain>`);
   }
 
-  foreignDisk(guest: GuestId, xml: string): Task<string | undefined> {
-    return foreignDisk(this.#ports, guest, xml);
+  foreignDisk(guest: GuestId, xml: string, writes: boolean): Task<string | undefined> {
+    return foreignDisk(this.#ports, guest, xml, writes);
   }
 
   /**

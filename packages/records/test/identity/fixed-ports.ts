@@ -21,6 +21,7 @@ export function recordsIn(records: ReadonlyMap<string, StoredRecord>, displaced:
     withUuid: (uuid: string) => having(storeOf(records.values()).withUuid(uuid)),
     formerlyNamed: (name: string) => having(storeOf(records.values()).formerlyNamed(name)),
     backedBy: (path: string) => having(storeOf(records.values()).backedBy(path)),
+    withDiskAt: (path: string) => having(storeOf(records.values()).withDiskAt(path)),
     formerlyOn: (path: string) => having(storeOf(records.values()).formerlyOn(path)),
     pathsWithInode: (inode: string) => storeOf(records.values(), displaced).pathsWithInode(inode),
     withFirmwareAt: (path: string) => having(storeOf(records.values()).withFirmwareAt(path)),

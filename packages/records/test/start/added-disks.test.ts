@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { addedDiskObstacle, withheldDisk } from "../../src/start/added-disks.ts";
+import { addedDiskObstacle, foreignDisk, withheldDisk } from "../../src/start/added-disks.ts";
 import { overlaysOf } from "../../src/start/chain-check.ts";
 import type { StoredRecord } from "../../src/state-record.ts";
 import { immediately } from "../../src/task.ts";
@@ -31,6 +31,7 @@ interface World {
   readonly named?: string;
   /** The guest's home has recorded /b, with which it has never run. */
   readonly isUnopened?: true;
+  readonly isOff?: true;
 }
 
 const xml = definition("/a", "/b").replaceAll("<source", "<driver type='qcow2'/>$&");
@@ -42,7 +43,7 @@ const fileAt = (path: string) => ({
 });
 
 /** web runs on /a, and has /b only in its definition. Every image has the world's faults. */
-function judge({ overlays = [], isCut = false, others = [], planned = ["/a", "/b"], ...world }: World) {
+function worldOf({ overlays = [], isCut = false, others = [], planned = ["/a", "/b"], ...world }: World) {
   const { formerMs, real, silent, formerDisks = ["/b", "/former"] } = world;
   const { status, unreadable, named = "/b", isUnopened } = world;
   const record = guest(
@@ -51,6 +52,7 @@ function judge({ overlays = [], isCut = false, others = [], planned = ["/a", "/b
     {
       ...(formerMs !== undefined && { formerDisks, mounts: { "/former": "/nas" } }),
       ...(isUnopened && { unopened: ["/b"] }),
+      ...(world.isOff && { off: "wanted" }),
     },
     { xml, disks: [disk("/a"), ...(isUnopened ? [disk("/b", { target: "vdb" })] : [])] },
   );
@@ -82,7 +84,12 @@ function judge({ overlays = [], isCut = false, others = [], planned = ["/a", "/b
     newerOverlays: () => immediately(() => overlays ?? undefined),
     readImage: () => immediately(() => ({ is: "read", ...(isCut && { shortfall: { neededBytes: 99 } }) })),
   } as never;
-  const { finish } = startingHost();
+  return { ports, record, finish: startingHost().finish };
+}
+
+function judge(world: World) {
+  const { ports, record, finish } = worldOf(world);
+  const { unreadable } = world;
   return {
     added: finish(addedDiskObstacle(ports, "web", unreadable === "raw" ? xml.replaceAll("qcow2", "raw") : xml)),
     start: finish(overlaysOf(ports, record, "/b", new Set())),
@@ -181,9 +188,25 @@ test("a former disk waits while a possible overlay is missing from an empty moun
   expect(judge({ formerMs: 1, missingFrom: "/", formerDisks: ["/former"] }).added).toBeUndefined();
 });
 
-test("another guest's lost storage keeps no guest from starting", () => {
+test("another guest's lost storage keeps no guest from a disk", () => {
   const others = [guest("db", "c.1", { formerDisks: ["/b", "/former"] })];
-  expect(judge({ others, silent: "status" })).toMatchObject({ added: { isUnknown: true }, start: [] });
+  expect(judge({ others, silent: "status" })).toMatchObject({ added: undefined, start: [] });
+});
+
+test("a record under the guest's former name is not another guest's", () => {
+  const renamed = guest("old", "a.1", {}, { disks: [disk("/alias", { inode: "/b" })] });
+  expect(judge({ others: [renamed] }).added).toBeUndefined();
+});
+
+test.each<[string, World, RegExp, RegExp]>([
+  ["its own disks", {}, /^$/, /^$/],
+  ["another guest's disk", { others: writing("/b") }, /is a disk of db/, /^$/],
+  ["a template that it has run on", { others: builtOn("/a") }, /backing image of copy/, /^$/],
+  ["a withheld disk", { others: writing("/alias") }, /berth detach/, /berth detach/],
+])("a command may change or copy the disks of a stopped guest, or not: %s", (_, world, change, copy) => {
+  const { ports, finish } = worldOf({ ...world, isOff: true });
+  expect(finish(foreignDisk(ports, "web", xml, true)) ?? "").toMatch(change);
+  expect(finish(foreignDisk(ports, "web", xml, false)) ?? "").toMatch(copy);
 });
 
 test("a disk that policy has withdrawn is not withheld", () => {

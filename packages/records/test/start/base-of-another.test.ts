@@ -11,11 +11,13 @@ const stopped = guest("base", "a.1", { off: "wanted" });
 const built = (change: Partial<StoredRecord> = {}, shared = false) =>
   guest("copy", "b.1", {}, { disks: [disk("/b", { backing: ["/a"], shared })], ...change });
 
-function obstacle(records: readonly StoredRecord[], displaced: readonly StoredRecord[] = [], is = "present") {
+function harm(records: readonly StoredRecord[], displaced: readonly StoredRecord[] = [], is = "present") {
   const inspectDisks = () => immediately(() => [{ status: { is } }]);
   const ports = { ...plainPolicy, self: "h1", records: storeOf(records, displaced), inspectDisks };
-  return startingHost().finish(baseOfAnother(ports as never, "base", definition("/a")))?.why;
+  return startingHost().finish(baseOfAnother(ports as never, "base", definition("/a")));
 }
+
+const obstacle = (...given: Parameters<typeof harm>) => harm(...given)?.why;
 
 test.each<[string, StoredRecord[], boolean]>([
   ["a guest that was off", [stopped, built()], true],
@@ -36,6 +38,13 @@ test.each<[string, StoredRecord[], boolean]>([
   ],
 ])("a write to a backing image is refused or not: %s", (_, records, isRefused) => {
   expect(obstacle(records) ?? "").toMatch(isRefused ? /image of .*copy/ : /^$/);
+});
+
+test("only the base of an overlay that its guest has never opened can be accepted", () => {
+  expect(harm([stopped, built()])?.remedy).toContain("use a clone");
+  expect(harm([stopped, guest("copy", "b.1", { unopened: ["/b"] }, { disks: built().disks })])).toEqual({
+    why: expect.stringContaining("backing image of copy"),
+  });
 });
 
 test("no operator can accept a second path to another guest's disk", () => {

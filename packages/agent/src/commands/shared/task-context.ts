@@ -264,10 +264,11 @@ export function lvmHint(path: string | undefined, command: string): string {
   return /^\/dev\/[^/]+\/[^/]+$/.test(path ?? "") ? `, on LVM with \`${command} ${path}\`` : "";
 }
 
-/** Policy can add a disk that a start would refuse, and the definition of a guest that is off then has it. */
-export async function requireOwnDisks(deps: TaskDependencies, guest: GuestId, definition: XmlElement) {
-  const why = await promiseOf(deps.startCheck.foreignDisk(guest, writeXml(definition)));
-  if (why !== undefined) throw refusal(`the disks of ${guest} cannot be changed, because ${why}`);
+/** The definition of a guest that is off can have a disk on which it would not be started. */
+export async function requireOwnDisks(deps: TaskDependencies, guest: GuestId, definition: XmlElement, writes: boolean) {
+  const why = await promiseOf(deps.startCheck.foreignDisk(guest, writeXml(definition), writes));
+  if (why !== undefined)
+    throw refusal(`the disks of ${guest} cannot be ${writes ? "changed" : "copied"}, because ${why}`);
 }
 
 /** A copy, a snapshot or a growth would turn half a disk into one that looks complete. */

@@ -112,7 +112,7 @@ async function requireSoundDisks(deps: TaskDependencies, guest: GuestId, checks:
   if (next === undefined) return;
   await refuseBackupFiles(next, diskHost(deps.policy.resolveVolume));
   if (checks !== "may-be-incomplete") await requireCompleteDisks(deps, guest, next);
-  if (checks !== "only-read") await requireOwnDisks(deps, guest, next);
+  await requireOwnDisks(deps, guest, next, checks !== "only-read");
 }
 
 async function run(deps: TaskDependencies, guest: GuestId, planned: PlannedTask, control: TaskControl): Promise<void> {

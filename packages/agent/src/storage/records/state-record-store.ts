@@ -86,6 +86,10 @@ export class StateRecordStore {
     return this.machine.backedBy(path);
   }
 
+  withDiskAt(path: string): readonly StoredRecord[] {
+    return this.machine.withDiskAt(path);
+  }
+
   formerlyOn(path: string): readonly StoredRecord[] {
     return this.machine.formerlyOn(path);
   }
