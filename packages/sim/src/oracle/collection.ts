@@ -81,7 +81,9 @@ export class CollectionOracle {
       const { saved, processes } = machine.hypervisor;
       // Skip cloned hosts, because the protocol consults only one of two machines with the same identity.
       const isCloned = machines.some((other) => other !== machine && other.identity === machine.identity);
-      return !isCloned && (saved.has(name) || processes.get(name)?.startedManually === false);
+      // A domain that an operator has started or restored outside Berth never had this register.
+      const process = processes.get(name);
+      return !isCloned && (saved.has(name) || (process?.startedManually === false && !process.isRestored));
     });
     return holderOfMemory && `${holderOfMemory.name} has its memory`;
   }
