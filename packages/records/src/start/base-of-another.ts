@@ -6,7 +6,7 @@ import { idOf, type StoredRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
 import { disksOf, isNewDisk } from "../written-disks.ts";
 import { silentStorage } from "./chain-check.ts";
-import { aliasesOf, type LinkPorts } from "./new-disks.ts";
+import { aliasesOf, isUnmounted, type LinkPorts } from "./new-disks.ts";
 
 export interface DependentPorts extends LinkPorts, MeaningPorts {
   readonly records: MeaningPorts["records"] & LinkPorts["records"] & Pick<RecordStore, "backedBy" | "withDiskAt">;
@@ -65,7 +65,9 @@ export function* baseOfAnother(
       if (overlays.length === 0 || (own && idOf(own) === idOf(other)) || !isCurrent(ports, other)) continue;
       // Nothing records the deletion of a displaced guest's disks.
       const found = yield* ports.inspectDisks(overlays.map((each) => each.source));
-      if (found.every(({ status }) => status.is === "missing")) continue;
+      const isDeleted = (path: string, index: number) =>
+        found[index]?.status.is === "missing" && !isUnmounted(other, path, found[index]);
+      if (overlays.map((each) => each.source.place).every(isDeleted)) continue;
       const whose = meantRecord(ports, other.guest) === other ? other.guest : `an earlier guest named ${other.guest}`;
       const why = `its disk ${place} is a backing image of ${whose}, whose data a write to it would corrupt`;
       const hasRun = overlays.some((each) => !isNewDisk(other, each.source.place));

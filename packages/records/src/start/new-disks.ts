@@ -1,5 +1,5 @@
 /** Finds the aliases and overlays of a disk that the guest did not have in its last run. */
-import { isSameImage, sourceAt } from "../disks.ts";
+import { type FoundDisk, isSameImage, sourceAt } from "../disks.ts";
 import type { DiskPorts } from "../ports.ts";
 import type { RecordStore } from "../record-store.ts";
 import type { StateRecord } from "../state-record.ts";
@@ -17,6 +17,11 @@ export type PathSearch = readonly string[] | { readonly unreadable: string };
 
 export const isNewPath = (record: StateRecord | undefined, path: string) =>
   path.startsWith("/") && isNewDisk(record, path);
+
+/** Whether an image is missing from another mount than its recorded one, which proves no deletion. */
+export function isUnmounted(record: StateRecord | undefined, path: string, here: FoundDisk | undefined): boolean {
+  return here?.status.is === "missing" && here.mount !== (record?.extension?.mounts?.[path] ?? here.mount);
+}
 
 /**
  * Returns the path and, for a new disk, the others by which guests may know that image: the target of a link, and each
@@ -58,10 +63,7 @@ export function* formerOverlays(
     const isLater = (found[index]?.stamp?.modifiedMs ?? -1) >= (base?.stamp?.modifiedMs ?? Number.POSITIVE_INFINITY);
     const chain = isLater ? yield* ports.backingChain(each) : [];
     if (isStrict && (chain === undefined || found[index]?.status.is === "unknown")) return { unreadable: each };
-    // An empty mount point proves no deletion.
-    const { status, mount } = found[index] ?? {};
-    if (hasHad && status?.is === "missing" && mount !== (record?.extension?.mounts?.[each] ?? mount))
-      return { unreadable: each };
+    if (hasHad && isUnmounted(record, each, found[index])) return { unreadable: each };
     const below = chain?.length ? yield* ports.inspectDisks(chain.map(sourceAt)) : [];
     if (below.some((image) => isSameImage(base, image))) overlays.push(each);
   }

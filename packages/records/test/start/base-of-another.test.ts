@@ -12,7 +12,7 @@ const built = (change: Partial<StoredRecord> = {}, shared = false) =>
   guest("copy", "b.1", {}, { disks: [disk("/b", { backing: ["/a"], shared })], ...change });
 
 function harm(records: readonly StoredRecord[], displaced: readonly StoredRecord[] = [], is = "present") {
-  const inspectDisks = () => immediately(() => [{ status: { is } }]);
+  const inspectDisks = () => immediately(() => [{ status: { is }, mount: "/" }]);
   const ports = { ...plainPolicy, self: "h1", records: storeOf(records, displaced), inspectDisks };
   return startingHost().finish(baseOfAnother(ports as never, "base", definition("/a")));
 }
@@ -45,6 +45,12 @@ test("only the base of an overlay that its guest has never opened can be accepte
   expect(harm([stopped, guest("copy", "b.1", { unopened: ["/b"] }, { disks: built().disks })])).toEqual({
     why: expect.stringContaining("backing image of copy"),
   });
+});
+
+test("an overlay that is missing from an empty mount point still protects its base", () => {
+  const on = (mount: string) => guest("copy", "b.1", { mounts: { "/b": mount } }, { disks: built().disks });
+  expect(obstacle([stopped, on("/nas")], [], "missing")).toContain("backing image of copy");
+  expect(obstacle([stopped, on("/")], [], "missing")).toBeUndefined();
 });
 
 test("no operator can accept a second path to another guest's disk", () => {
