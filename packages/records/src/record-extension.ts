@@ -106,6 +106,8 @@ export interface RecordExtension {
   readonly detached?: readonly string[];
   /** The first and the last disks that the guest has left, other than merged overlays. Release 0.5.0 only keeps the list. */
   readonly formerDisks?: readonly string[];
+  /** The backing images that each of those disks had when the guest left it. */
+  readonly formerBases?: Readonly<Record<string, readonly string[]>>;
   /** The block jobs that can switch a shared disk to another image, other than those of Berth's own jobs. */
   readonly switching?: readonly DiskSwitch[];
   /** A block job is writing to one of the backing images. */

@@ -262,11 +262,11 @@ function imagesOf({ disks, extension }: StoredRecord) {
 
 function keysOf(record: StoredRecord | undefined): ReadonlySet<string> {
   if (record === undefined) return new Set();
-  const { displaced = [], formerNames = [], formerDisks = [] } = record.extension ?? {};
+  const { displaced = [], formerNames = [], formerDisks = [], formerBases = {} } = record.extension ?? {};
   return new Set([
     ...record.disks.map(({ source }) => `disk ${source.place}`),
     ...record.disks.flatMap(({ backing }) => backing.map((path) => `base ${path}`)),
-    ...formerDisks.map((path) => `former ${path}`),
+    ...[...formerDisks, ...Object.values(formerBases).flat()].map((path) => `former ${path}`),
     ...imagesOf(record).flatMap(({ inode }) => (inode === undefined ? [] : `inode ${inode}`)),
     ...record.firmware.map(({ path }) => `firmware ${path}`),
     ...[record, ...displaced].map(({ uuid }) => `uuid ${uuid}`),

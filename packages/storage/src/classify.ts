@@ -33,10 +33,14 @@ export function classifyDisk(disk: DiskSource, host: DiskHost): ClassifiedDisk {
   const classify = (location: DiskLocation) => {
     const backend = backendOf(location);
     const identity = backend.identity(location, host);
-    // The hash is truncated, because thousands of identities are sent to the voters.
-    return { backend, location, identity: identity && hash("sha256", identity, "base64url").slice(0, 22) };
+    return { backend, location, identity: identity && claimKey(identity) };
   };
   return attempt(() => classify(locate(disk, host))) ?? classify({});
+}
+
+/** The hash is truncated, because thousands of identities are sent to the voters. */
+export function claimKey(identity: string): string {
+  return hash("sha256", identity, "base64url").slice(0, 22);
 }
 
 function locate(disk: DiskSource, host: DiskHost): DiskLocation {

@@ -22,6 +22,7 @@ export type { BlockDevice } from "./block-device.ts";
 export { acquireDisk, cachedMetadataOf, sharedPoolOf } from "./cached-metadata.ts";
 export {
   type ClassifiedDisk,
+  claimKey,
   classifyDisk,
   type DiskHost,
   diskHost,

@@ -17,6 +17,8 @@ export interface PresentPath {
   readonly birthNs: bigint;
   readonly mode: number;
   readonly uid?: number;
+  /** The number of hard links. */
+  readonly links?: number;
   readonly bytes: number;
   readonly usedBytes: number;
   readonly modifiedNs: bigint;
@@ -114,7 +116,7 @@ async function statBatch(
   take: () => readonly string[],
   { followLinks, bypassesCache }: StatOptions,
 ): Promise<[string, PathStatus][]> {
-  const format = "--printf=%n\\0%i %.9W %f %s %b %.9Y %.9Z %u %d\\n\\0";
+  const format = "--printf=%n\\0%i %.9W %f %s %b %.9Y %.9Z %u %d %h\\n\\0";
   const flags = [...(followLinks ? ["-L"] : []), ...(bypassesCache ? ["--cached=never"] : [])];
   // The client forgets the names in a directory once it has seen that the directory has changed.
   const operands = () =>
@@ -140,7 +142,7 @@ function directoriesAbove(path: string, mount: string): string[] {
 }
 
 function parseStat(fields: string): PresentPath {
-  const [inode = "", birth = "", mode = "", bytes, blocks, modified = "", changed = "", uid, device = ""] =
+  const [inode = "", birth = "", mode = "", bytes, blocks, modified = "", changed = "", uid, device = "", links] =
     fields.split(" ");
   const nanoseconds = (seconds: string) => BigInt(seconds.replace(/(?!^-\d)\D/g, ""));
   return {
@@ -150,6 +152,7 @@ function parseStat(fields: string): PresentPath {
     birthNs: nanoseconds(birth),
     mode: Number.parseInt(mode, 16),
     uid: Number(uid),
+    links: Number(links),
     bytes: Number(bytes),
     usedBytes: 512 * Number(blocks),
     modifiedNs: nanoseconds(modified),

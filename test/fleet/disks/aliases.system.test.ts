@@ -8,8 +8,8 @@ const { fleet, on, run, sh } = diskSite(
     { name: "db", devices: diskXml("db.raw") },
     { name: "web", devices: diskXml("web.qcow2") },
   ],
-  `truncate -s 4M db.raw template.raw base.raw common.raw; ln -s template.raw current.raw
-  qemu-img create -f qcow2 -F raw -b current.raw web.qcow2; ln db.raw hard.raw`,
+  `truncate -s 4M db.raw template.raw base.raw; ln -s template.raw current.raw
+  qemu-img create -f qcow2 -F raw -b current.raw web.qcow2; ln db.raw second.raw`,
 );
 
 const promises = (guest: string) => () => run(`get promises ${guest} -o json`);
@@ -31,19 +31,35 @@ async function pushDisk(guest: string, file: string) {
   await run("policy push /run/site --wait --yes");
 }
 
-test("of two new guests that reach one image by different links, only one starts", async () => {
-  await sh("ln -s common.raw h1.raw; ln -s common.raw h2.raw");
-  const before = fleet().promises;
-  const added = ["h1", "h2"].map((host) => ({
-    ...before[0],
-    name: `on-${host}`,
-    host,
-    devices: diskXml(`${host}.raw`),
-  }));
-  fleet().setPolicy([...before, ...added]);
-  const reasons = async () => (await run("explain on-h1")) + (await on("h2").run("explain on-h2"));
+const site = (guest: string, host: string) => ({
+  ...fleet().promises[0],
+  name: guest,
+  host,
+  devices: diskXml(`${guest}.raw`),
+});
+
+test.each([
+  ["symbolic", "ln -s"],
+  ["hard", "ln"],
+])("of two new guests that reach one image by different %s links, only one starts", async (kind, link) => {
+  await sh(`truncate -s 4M ${kind}.raw; ${link} ${kind}.raw ${kind}-h1.raw; ${link} ${kind}.raw ${kind}-h2.raw`);
+  fleet().setPolicy([...fleet().promises, site(`${kind}-h1`, "h1"), site(`${kind}-h2`, "h2")]);
+  const reasons = async () => (await run(`explain ${kind}-h1`)) + (await on("h2").run(`explain ${kind}-h2`));
   await expect.poll(reasons, soon).toMatch(/has not released the disk|is the same image as/);
-  await expect.poll(async () => (await running()).filter((name) => name.startsWith("on-")), soon).toHaveLength(1);
+  await expect.poll(async () => (await running()).filter((name) => name.startsWith(kind)), soon).toHaveLength(1);
+});
+
+test("a guest stays off while its link points to another guest's disk", async () => {
+  await sh("truncate -s 4M own.raw; ln -s own.raw linked.raw");
+  fleet().setPolicy([...fleet().promises, site("linked", "h2")]);
+  await on("h2").runs("linked");
+  await run("stop linked --yes");
+  await sh("ln -sfn db.raw linked.raw");
+  await run("start linked --no-wait");
+  await expect.poll(() => on("h2").run("explain linked"), soon).toContain(`is the same image as ${nasPath}/db.raw`);
+  expect(await running()).not.toContain("linked");
+  await sh("ln -sfn own.raw linked.raw");
+  await expect.poll(running, soon).toContain("linked");
 });
 
 test("a base is not attached if its overlay names it by a link", async () => {
@@ -54,9 +70,9 @@ test("a base is not attached if its overlay names it by a link", async () => {
 
 test("a policy gives a guest no hard link to another guest's disk", async () => {
   await run("policy push /etc/berth/policy --wait --yes");
-  await pushDisk("web", "hard.raw");
+  await pushDisk("web", "second.raw");
   await expect.poll(promises("web"), soon).toContain(`is the same image as ${nasPath}/db.raw`);
-  expect(await sh("virsh domblklist web")).not.toContain("hard.raw");
+  expect(await sh("virsh domblklist web")).not.toContain("second.raw");
   expect(await run("detach web --disk vdb")).toContain("loses its disk vdb");
 });
 

@@ -11,7 +11,15 @@ import { isNewDisk } from "@berth/records/written-disks";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { Pool } from "@berth/runtime/config/pool";
 import { mapInSlices } from "@berth/runtime/process/time-slices";
-import { classifyDisk, type DiskSource, diskHost, inspectDisks, realPath } from "@berth/storage";
+import {
+  claimKey,
+  classifyDisk,
+  type DiskSource,
+  diskHost,
+  type InspectedDisk as InspectedPath,
+  inspectDisks,
+  realPath,
+} from "@berth/storage";
 import type { Volumes } from "@berth/storage/volumes";
 import type { HostContext } from "../core/host-context.ts";
 import type { ProtocolLoop } from "../core/protocol-loop.ts";
@@ -38,7 +46,8 @@ export interface DiskClaimsDependencies extends Pick<HostContext, "config" | "po
 }
 
 interface InspectedDisk extends WantedDisk {
-  readonly fingerprint: FoundDisk;
+  readonly fingerprint: InspectedPath;
+  readonly identity: string | undefined;
 }
 
 /** How long a convergence run waits for a record or a ballot. The next run tries again. */
@@ -69,7 +78,7 @@ export class DiskClaims {
     const record = await poll(() => [records.get(guest)].find((held) => held && isDefined(held, wanted)));
     if (record === undefined) return "the guest's new definition is not recorded yet";
     return (
-      (await this.#claim(guest, disk, wanted, record)) ??
+      (await this.#claim(guest, wanted, record)) ??
       (await this.#claimLinkTarget(guest, disk, record)) ??
       this.#promote(guest, disk.place)
     );
@@ -108,7 +117,7 @@ export class DiskClaims {
     for (const disk of added) {
       const wanted = await this.#inspect(disk);
       const local = await localUse(await hypervisors.of(guest), guest, wanted.isAt);
-      const obstacle = local.obstacle ?? (await this.#claim(guest, disk, wanted));
+      const obstacle = local.obstacle ?? (await this.#claim(guest, wanted));
       if (obstacle !== undefined) return `it waits for ${disk.place}: ${obstacle}`;
     }
     for (const disk of fresh) {
@@ -126,14 +135,19 @@ export class DiskClaims {
     const host = diskHost(this.#deps.policy.resolveVolume);
     const { backend, location, identity } = classifyDisk(disk, host);
     if (!backend.shared || location.file === undefined) return undefined;
-    const place = await realPath(location.file.local, host);
-    if (place === undefined) {
-      const { status } = (await this.#inspect(disk)).fingerprint;
-      return status.is === "missing" || status.is === "denied" ? undefined : "its storage does not respond";
-    }
+    const [place, named] = await Promise.all([realPath(location.file.local, host), this.#inspect(disk)]);
+    const { status } = named.fingerprint;
+    if (status.is === "missing" || status.is === "denied") return undefined;
+    if (place === undefined || status.is === "unknown") return "its storage does not respond";
     const target = { ...disk, ...sourceAt(place) };
-    if (classifyDisk(target, host).identity === identity) return undefined;
-    return this.#claim(guest, target, await this.#inspect(target), announcedIn);
+    const real = classifyDisk(target, host);
+    // Hard links have only the inode in common.
+    const file = (status.links ?? 1) > 1 && claimKey(`inode ${real.location.file?.mount.source} ${status.inode}`);
+    for (const key of [real.identity, file || identity].filter((each) => each !== identity)) {
+      const obstacle = await this.#claim(guest, { ...(await this.#inspect(target)), identity: key }, announcedIn);
+      if (obstacle !== undefined) return obstacle;
+    }
+    return undefined;
   }
 
   /** Lets unclaimed guests take the disks that running guests have released. */
@@ -151,17 +165,20 @@ export class DiskClaims {
   async #inspect(disk: GuestDisk): Promise<InspectedDisk> {
     const host = diskHost(this.#deps.policy.resolveVolume);
     const [found] = await inspectDisks([disk], host, this.#deps.home.self);
-    return { fingerprint: found as FoundDisk, isAt: matchesDisk(disk, host) };
+    return {
+      fingerprint: found as InspectedPath,
+      identity: classifyDisk(disk, host).identity,
+      isAt: matchesDisk(disk, host),
+    };
   }
 
-  async #claim(guest: GuestId, disk: GuestDisk, wanted: InspectedDisk, announcedIn?: DiskRequest["announcedIn"]) {
-    const { records, policy } = this.#deps;
-    const { identity } = classifyDisk(disk, diskHost(policy.resolveVolume));
+  async #claim(guest: GuestId, wanted: InspectedDisk, announcedIn?: DiskRequest["announcedIn"]) {
+    const { records } = this.#deps;
     const users = await mapInSlices(records.guests, (other) => {
       const record = records.get(other);
       return other !== guest && record !== undefined && isAttached(record, wanted) ? [other] : [];
     });
-    const request = { identity, users: users.flat(), announcedIn };
+    const request = { identity: wanted.identity, users: users.flat(), announcedIn };
     const { obstacle, heldBy } = await this.#request(guest, request);
     const releasedIn = heldBy === undefined ? undefined : await this.#releaseBy(heldBy, wanted);
     return releasedIn === undefined ? obstacle : (await this.#request(guest, { ...request, releasedIn })).obstacle;

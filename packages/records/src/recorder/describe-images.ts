@@ -88,6 +88,11 @@ export function* describeImages(
   const formerDisks = firstAndLast(
     [...new Set([...(held?.extension?.formerDisks ?? []), ...first, ...gone])].filter((place) => !used.has(place)),
   );
+  const formerBases = formerDisks.flatMap((place) => {
+    const disk = held?.disks.find(({ source }) => source.place === place);
+    const backing = disk?.backing ?? held?.extension?.formerBases?.[place] ?? [];
+    return backing.length === 0 ? [] : [[place, backing]];
+  });
   const mounts = [...images.map(({ path }) => path), ...formerDisks].flatMap((path) => {
     const mount = identified.has(path) ? identified.get(path)?.mount : held?.extension?.mounts?.[path];
     return mount === undefined ? [] : [[path, mount]];
@@ -96,6 +101,7 @@ export function* describeImages(
     change: {
       bases,
       formerDisks,
+      formerBases: Object.fromEntries(formerBases),
       backupFiles,
       retired,
       mounts: Object.fromEntries(mounts),

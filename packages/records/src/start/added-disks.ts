@@ -53,7 +53,7 @@ export function* addedDiskObstacle(
   }
   const incomplete = yield* copyObstacle(ports, record, added, inspected);
   if (incomplete !== undefined) return incomplete;
-  const harm = yield* baseOfAnother(ports, guest, added, starting ?? placesOf(record?.disks ?? []));
+  const harm = yield* baseOfAnother(ports, guest, added, { beside: starting ?? placesOf(record?.disks ?? []) });
   return harm && { why: harm.why, isUnknown: false };
 }
 

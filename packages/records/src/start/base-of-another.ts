@@ -1,4 +1,6 @@
 import { type GuestId, versionHost } from "@berth/claims";
+import { definedDisks } from "../disk-users.ts";
+import type { FoundDisk } from "../disks.ts";
 import { guestsOfUuid } from "../identity/known-guests.ts";
 import { type MeaningPorts, meantRecord } from "../identity/promise-meaning.ts";
 import type { RecordStore } from "../record-store.ts";
@@ -21,32 +23,38 @@ export interface Harm {
 /**
  * Objects if a guest would begin to write to an image on which a guest is built, or to a disk by a second path.
  * @param beside the disks that the guest has together with those of `xml`
+ * @param inspected what this host has at the paths of the disks of `xml`, if the caller has looked
  */
 export function* baseOfAnother(
   ports: DependentPorts,
   guest: GuestId,
   xml: string,
-  beside?: readonly string[],
+  { beside, inspected }: { beside?: readonly string[]; inspected?: readonly FoundDisk[] | undefined } = {},
 ): Task<Harm | undefined> {
   const [own, disks] = [meantRecord(ports, guest), disksOf(xml)];
   const present = beside ?? disks.map(({ source }) => source.place);
   const places: string[] = [];
-  for (const { target, source } of disks) {
-    const { place } = source;
-    const isNew = isNewDisk(own, place);
+  const mayHaveChanged = ports.realPath !== undefined && disks.some(({ source }) => !isNewDisk(own, source.place));
+  const here = inspected ?? (mayHaveChanged ? yield* ports.inspectDisks(disks.map(({ source }) => source)) : []);
+  for (const [index, { target, source }] of disks.entries()) {
+    const [{ place }, inode] = [source, here[index]?.inode];
+    const isNew = isNewDisk(own, place) || (mayHaveChanged && isReplaced(own, place, inode));
     // A failover only continues the writes to these disks, so a refusal would save nothing.
     if (!isNew && own?.extension?.off === undefined) continue;
-    const aliases = isNew || mayHaveAlias(ports, own, place) ? yield* aliasesOf(ports, undefined, place) : [place];
+    const mayHaveAlias = inode !== undefined && ports.records.pathsWithInode(inode).some((path) => path !== place);
+    const aliases = isNew || mayHaveAlias ? yield* aliasesOf(ports, undefined, place) : [place];
     if ("unreadable" in aliases) return { why: silentStorage(aliases.unreadable) };
     places.push(...aliases);
-    if (!isNew) continue;
+    // The home of a stopped guest records a replaced file, which is then no longer new.
+    if (!isNew && (aliases.length === 1 || definedDisks(xml).some((disk) => disk.place === place && !disk.exclusive)))
+      continue;
     // Later claims of a disk on a share know only its path, so all its guests must use the same one.
     for (const path of aliases.filter((each) => each !== place)) {
       const users = otherUsers(ports, guest, path);
       const why = `its disk ${place} is the same image as ${path}, which is the disk of`;
       if (users.some((user) => isCurrent(ports, user)))
         return { why: `${why} another guest`, remedy: "give it a copy, or name that path to hand the disk over" };
-      if (users.length > 0) return { why: `${why} a deleted guest, and a rollback could bring that one back` };
+      if (isNew && users.length > 0) return { why: `${why} a deleted guest, and a rollback could bring that one back` };
     }
     const twin = own?.disks.find(
       (disk) =>
@@ -98,8 +106,8 @@ function isCurrent(ports: DependentPorts, other: StoredRecord): boolean {
   return guestsOfUuid(ports, other.uuid).some(({ record, state }) => record === other && state !== "deleted");
 }
 
-/** Spares the start of a stopped guest a look at its storage, unless some record has its disk's inode at another path. */
-function mayHaveAlias({ records }: DependentPorts, own: StoredRecord | undefined, place: string): boolean {
-  const { inode } = own?.disks.find(({ source }) => source.place === place) ?? {};
-  return inode !== undefined && records.pathsWithInode(inode).some((path) => path !== place);
+/** Whether the path leads to another file than in the last run, as a link does that was pointed elsewhere. */
+function isReplaced(own: StoredRecord | undefined, place: string, inode: string | undefined): boolean {
+  const recorded = own?.disks.find(({ source }) => source.place === place)?.inode;
+  return inode !== undefined && inode !== (recorded ?? inode);
 }

@@ -149,10 +149,10 @@ export function* overlaysOf(
   }
   const earlierUsers = isNewPath(record, disk) ? aliases.flatMap((path) => ports.records.formerlyOn(path)) : [];
   for (const user of new Set([record, ...earlierUsers])) {
-    const former = yield* formerOverlays(ports, user, disk, canWait);
-    if (!("unreadable" in former)) for (const each of former) overlays.add(each);
-    // Another guest's retired storage would block the disk for good.
-    else if (user === record) return former;
+    const own = canWait ? "running guest" : "starting guest";
+    const former = yield* formerOverlays(ports, user, disk, user === record ? own : "another guest");
+    if ("unreadable" in former) return former;
+    for (const each of former) overlays.add(each);
   }
   return [...overlays].filter((each) => !known.has(each));
 }

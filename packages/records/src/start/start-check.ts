@@ -438,7 +438,7 @@ export class StartCheck {
     if (verdict.overlays?.some(isBarrier)) return verdict;
     const incomplete = inspected && (yield* this.#copyObstacle(guest, xml, inspected));
     // The harm comes first, or an operator who accepts the guest's own obstacle would never hear of it.
-    const harm = yield* baseOfAnother(ports, guest, xml);
+    const harm = yield* baseOfAnother(ports, guest, xml, { inspected });
     const obstacle = harm?.why ?? verdict.obstacle ?? incomplete?.why;
     const withheld = obstacle === undefined ? undefined : record && (yield* withheldDisk(ports, record, xml));
     const untilMs = ports.nowMs() + refusalWatchMs;

@@ -194,6 +194,16 @@ describe("a restarted owner that has lost its running guest's record", () => {
   });
 });
 
+test("a former disk keeps the names of its backing images", () => {
+  const { world, use, extension } = running();
+  use(chain("/vm/overlay", "/vm/db"));
+  for (const path of ["/vm/1", "/vm/2"]) {
+    world.files.set(path, file(path));
+    use(chain(path));
+  }
+  expect(extension()?.formerBases).toEqual({ "/vm/overlay": ["/vm/db"] });
+});
+
 test("a guest's former disks include the image below its snapshots, and the first one through many moves", () => {
   const { world, use, extension } = running();
   use(chain("/vm/overlay", "/vm/db"));

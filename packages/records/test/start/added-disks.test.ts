@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { addedDiskObstacle, foreignDisk, withheldDisk } from "../../src/start/added-disks.ts";
+import { baseOfAnother } from "../../src/start/base-of-another.ts";
 import { overlaysOf } from "../../src/start/chain-check.ts";
 import type { StoredRecord } from "../../src/state-record.ts";
 import { immediately } from "../../src/task.ts";
@@ -191,6 +192,26 @@ test("a former disk waits while a possible overlay is missing from an empty moun
 test("another guest's lost storage keeps no guest from a disk", () => {
   const others = [guest("db", "c.1", { formerDisks: ["/b", "/former"] })];
   expect(judge({ others, silent: "status" })).toMatchObject({ added: undefined, start: [] });
+});
+
+test.each<World>([{ silent: "status" }, { missingFrom: "/" }])(
+  "a base waits for the storage of the overlay that another guest has left on it: %j",
+  (world) => {
+    const left = { formerDisks: ["/former"], formerBases: { "/former": ["/b"] }, mounts: { "/former": "/nas" } };
+    const verdicts = judge({ ...world, others: [guest("db", "c.1", left)] });
+    expect(verdicts).toMatchObject({ added: { isUnknown: true }, start: { unreadable: "/former" } });
+  },
+);
+
+test.each<[string, string, object, boolean]>([
+  ["fails over to a link that was pointed elsewhere", "old", {}, true],
+  ["is off, and its home has recorded that link", "/b", { off: "stopped" }, true],
+  ["fails over to its own file, to which another's link points", "/b", {}, false],
+])("a guest is kept from another's disk or not if it %s", (_, inode, extension, isRefused) => {
+  const { ports, finish } = worldOf({
+    others: [...writing("/alias"), guest("app", "d.1", extension, { disks: [disk("/b", { inode })] })],
+  });
+  expect(finish(baseOfAnother(ports, "app", definition("/b")))?.why ?? "").toMatch(isRefused ? /same image as/ : /^$/);
 });
 
 test("a record under the guest's former name is not another guest's", () => {

@@ -53,6 +53,7 @@ const extensionSchema: z.ZodType<RecordExtension & { readonly sizesOf?: string }
   unopened: texts.exactOptional(),
   detached: texts.exactOptional(),
   formerDisks: texts.exactOptional(),
+  formerBases: z.record(text, texts).exactOptional(),
   switching: z
     .array(z.object({ target: text, from: text.exactOptional(), to: text.exactOptional(), isDone: flag }))
     .exactOptional(),
