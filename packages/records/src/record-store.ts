@@ -89,8 +89,8 @@ export class RecordStore {
     return this.#with(`disk ${path}`);
   }
 
-  formerlyOn(path: string): readonly StoredRecord[] {
-    return this.#with(`former ${path}`);
+  formerlyBackedBy(path: string): readonly StoredRecord[] {
+    return this.#with(`former base ${path}`);
   }
 
   /** The paths of the recorded disks and backing images with this inode number, on whichever file system. */
@@ -262,11 +262,13 @@ function imagesOf({ disks, extension }: StoredRecord) {
 
 function keysOf(record: StoredRecord | undefined): ReadonlySet<string> {
   if (record === undefined) return new Set();
-  const { displaced = [], formerNames = [], formerDisks = [], formerBases = {} } = record.extension ?? {};
+  const { displaced = [], formerNames = [], formerBases = {} } = record.extension ?? {};
   return new Set([
     ...record.disks.map(({ source }) => `disk ${source.place}`),
     ...record.disks.flatMap(({ backing }) => backing.map((path) => `base ${path}`)),
-    ...[...formerDisks, ...Object.values(formerBases).flat()].map((path) => `former ${path}`),
+    ...Object.values(formerBases)
+      .flat()
+      .map((path) => `former base ${path}`),
     ...imagesOf(record).flatMap(({ inode }) => (inode === undefined ? [] : `inode ${inode}`)),
     ...record.firmware.map(({ path }) => `firmware ${path}`),
     ...[record, ...displaced].map(({ uuid }) => `uuid ${uuid}`),

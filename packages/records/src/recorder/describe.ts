@@ -163,14 +163,19 @@ export function* describe(
 
 /**
  * A disk that cannot be inspected keeps its previous fingerprint. So does a shared disk that the guest has open while
- * its share is unmounted or hidden: the file that has appeared at its path is not the one that the guest writes.
+ * its share is unmounted or hidden, or its link is pointed elsewhere:
+ * the file that has appeared at its path is not the one that the guest writes.
  */
 function identifyInRun(held: StoredRecord | undefined, isSameRun: boolean): Identify {
   return (place, found) => {
     const earlier = diskAt(held, place);
     // If a running guest's disk is missing, it was unlinked or is outside the agent's sandbox.
-    const seen = isFound(found) ? found : (held?.applied && earlier) || { shared: found.shared, ids: [] };
-    return isSameRun && earlier?.shared && !seen.shared && !isSameDisk(earlier, seen) ? earlier : seen;
+    const seen: DiskFingerprint = isFound(found)
+      ? found
+      : (held?.applied && earlier) || { shared: found.shared, ids: [] };
+    if (!isSameRun || !earlier?.shared) return seen;
+    const isOther = seen.shared ? seen.inode !== (earlier.inode ?? seen.inode) : !isSameDisk(earlier, seen);
+    return isOther ? earlier : seen;
   };
 }
 

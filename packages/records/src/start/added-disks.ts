@@ -54,7 +54,7 @@ export function* addedDiskObstacle(
   const incomplete = yield* copyObstacle(ports, record, added, inspected);
   if (incomplete !== undefined) return incomplete;
   const harm = yield* baseOfAnother(ports, guest, added, { beside: starting ?? placesOf(record?.disks ?? []) });
-  return harm && { why: harm.why, isUnknown: false };
+  return harm && { why: harm.why, isUnknown: harm.isUnknown === true };
 }
 
 /** Says why a command must not use the disks of a guest that is off: they are not all its own, or others rest on them. */
@@ -62,7 +62,8 @@ export function* foreignDisk(ports: Ports, guest: GuestId, xml: string, writes: 
   const record = meantRecord(ports, guest);
   const withheld = record && (yield* withheldDisk(ports, record, xml));
   if (withheld !== undefined) return `${withheld.why}; ${withheld.remedy}`;
-  return writes ? (diskOfAnother(ports, guest, xml) ?? (yield* baseOfAnother(ports, guest, xml))?.why) : undefined;
+  const taken = writes ? diskOfAnother(ports, guest, xml) : undefined;
+  return taken ?? (yield* baseOfAnother(ports, guest, xml, { onlyReads: !writes }))?.why;
 }
 
 /**
@@ -101,7 +102,10 @@ function* writtenBase(ports: Ports, overlay: string, chain: readonly string[]): 
       return hasBase && (extension?.off === undefined || ports.wantedState(guest) === "running");
     });
     if (writer !== undefined)
-      return { why: `its disk ${overlay} is an overlay on ${base}, to which ${writer} writes`, isUnknown: false };
+      return {
+        why: `its disk ${overlay} is an overlay on ${base}, to which ${writer} writes when it runs`,
+        isUnknown: false,
+      };
   }
   return undefined;
 }

@@ -1,6 +1,6 @@
 import { type GuestId, versionHost } from "@berth/claims";
 import { definedDisks } from "../disk-users.ts";
-import type { FoundDisk } from "../disks.ts";
+import { type FoundDisk, sourceAt } from "../disks.ts";
 import { guestsOfUuid } from "../identity/known-guests.ts";
 import { type MeaningPorts, meantRecord } from "../identity/promise-meaning.ts";
 import type { RecordStore } from "../record-store.ts";
@@ -11,29 +11,37 @@ import { silentStorage } from "./chain-check.ts";
 import { aliasesOf, isUnmounted, type LinkPorts } from "./new-disks.ts";
 
 export interface DependentPorts extends LinkPorts, MeaningPorts {
-  readonly records: MeaningPorts["records"] & LinkPorts["records"] & Pick<RecordStore, "backedBy" | "withDiskAt">;
+  readonly records: MeaningPorts["records"] &
+    LinkPorts["records"] &
+    Pick<RecordStore, "backedBy" | "formerlyBackedBy" | "withDiskAt">;
 }
 
 export interface Harm {
   readonly why: string;
   /** Set if a present guest would lose data, which no operator can accept. */
   readonly remedy?: string;
+  /** Storage did not respond, so there may be no harm. */
+  readonly isUnknown?: true;
 }
 
-/**
- * Objects if a guest would begin to write to an image on which a guest is built, or to a disk by a second path.
- * @param beside the disks that the guest has together with those of `xml`
- * @param inspected what this host has at the paths of the disks of `xml`, if the caller has looked
- */
+interface Circumstances {
+  /** The disks that the guest has together with those of the definition. */
+  readonly beside?: readonly string[];
+  /** What this host has at the paths of the definition's disks, if the caller has looked. */
+  readonly inspected?: readonly FoundDisk[] | undefined;
+  readonly onlyReads?: boolean;
+}
+
+/** Objects if a guest would begin to write to an image on which a guest is built, or to use a disk by a second path. */
 export function* baseOfAnother(
   ports: DependentPorts,
   guest: GuestId,
   xml: string,
-  { beside, inspected }: { beside?: readonly string[]; inspected?: readonly FoundDisk[] | undefined } = {},
+  { beside, inspected, onlyReads }: Circumstances = {},
 ): Task<Harm | undefined> {
   const [own, disks] = [meantRecord(ports, guest), disksOf(xml)];
   const present = beside ?? disks.map(({ source }) => source.place);
-  const places: string[] = [];
+  const places: { readonly place: string; readonly isNew: boolean }[] = [];
   const mayHaveChanged = ports.realPath !== undefined && disks.some(({ source }) => !isNewDisk(own, source.place));
   const here = inspected ?? (mayHaveChanged ? yield* ports.inspectDisks(disks.map(({ source }) => source)) : []);
   for (const [index, { target, source }] of disks.entries()) {
@@ -43,16 +51,14 @@ export function* baseOfAnother(
     if (!isNew && own?.extension?.off === undefined) continue;
     const mayHaveAlias = inode !== undefined && ports.records.pathsWithInode(inode).some((path) => path !== place);
     const aliases = isNew || mayHaveAlias ? yield* aliasesOf(ports, undefined, place) : [place];
-    if ("unreadable" in aliases) return { why: silentStorage(aliases.unreadable) };
-    places.push(...aliases);
-    // The home of a stopped guest records a replaced file, which is then no longer new.
-    if (!isNew && (aliases.length === 1 || definedDisks(xml).some((disk) => disk.place === place && !disk.exclusive)))
-      continue;
+    if ("unreadable" in aliases) return { why: silentStorage(aliases.unreadable), isUnknown: true };
+    places.push(...aliases.map((path) => ({ place: path, isNew })));
     // Later claims of a disk on a share know only its path, so all its guests must use the same one.
     for (const path of aliases.filter((each) => each !== place)) {
       const users = otherUsers(ports, guest, path);
+      const current = users.filter((user) => isCurrent(ports, user));
       const why = `its disk ${place} is the same image as ${path}, which is the disk of`;
-      if (users.some((user) => isCurrent(ports, user)))
+      if (current.length > 0 && (isNew || !(yield* mayKeep(ports, xml, place, path, current))))
         return { why: `${why} another guest`, remedy: "give it a copy, or name that path to hand the disk over" };
       if (isNew && users.length > 0) return { why: `${why} a deleted guest, and a rollback could bring that one back` };
     }
@@ -63,14 +69,16 @@ export function* baseOfAnother(
         present.includes(disk.source.place) &&
         [disk.source.place, ...disk.backing].some((path) => aliases.includes(path)),
     );
-    if (twin !== undefined)
+    if (isNew && twin !== undefined)
       return { why: `its disk ${place} is already an image of its disk ${twin.target}`, remedy: "give it a copy" };
   }
-  for (const place of places)
+  if (onlyReads) return undefined;
+  const isOther = (other: StoredRecord) => !(own && idOf(own) === idOf(other)) && isCurrent(ports, other);
+  for (const { place } of places)
     for (const other of [...ports.records.backedBy(place), ...ports.records.displaced]) {
       const isHere = other.host === versionHost(ports.self);
       const overlays = other.disks.filter(({ backing, shared }) => backing.includes(place) && (shared || isHere));
-      if (overlays.length === 0 || (own && idOf(own) === idOf(other)) || !isCurrent(ports, other)) continue;
+      if (overlays.length === 0 || !isOther(other)) continue;
       // Nothing records the deletion of a displaced guest's disks.
       const found = yield* ports.inspectDisks(overlays.map((each) => each.source));
       const isDeleted = (path: string, index: number) =>
@@ -78,10 +86,61 @@ export function* baseOfAnother(
       if (overlays.map((each) => each.source.place).every(isDeleted)) continue;
       const whose = meantRecord(ports, other.guest) === other ? other.guest : `an earlier guest named ${other.guest}`;
       const why = `its disk ${place} is a backing image of ${whose}, whose data a write to it would corrupt`;
-      const hasRun = overlays.some((each) => !isNewDisk(other, each.source.place));
-      return hasRun ? { why, remedy: "use a clone of it instead, or first delete that guest" } : { why };
+      const remedy = "use a clone of it instead, or first delete that guest with its disks";
+      return overlays.some((each) => !isNewDisk(other, each.source.place)) ? { why, remedy } : { why };
+    }
+  for (const { place, isNew } of places)
+    for (const other of ports.records.formerlyBackedBy(place).filter(isOther)) {
+      const harm = yield* baseOfFormerDisk(ports, other, place);
+      // Retired storage would otherwise block every start of a template.
+      if (harm !== undefined && (isNew || !harm.isUnknown)) return harm;
     }
   return undefined;
+}
+
+/** A guest may return to a disk that it has left, as by the undoing of a restore, until the disk's base is written. */
+function* baseOfFormerDisk(ports: DependentPorts, other: StoredRecord, place: string): Task<Harm | undefined> {
+  const overlays = formerDisksOn(other, place);
+  const [base, ...found] = yield* ports.inspectDisks([place, ...overlays].map(sourceAt));
+  if (base?.stamp === undefined || (!base.shared && other.host !== versionHost(ports.self))) return undefined;
+  const { modifiedMs } = base.stamp;
+  const intact = overlays.find((_, index) => (found[index]?.stamp?.modifiedMs ?? -1) >= modifiedMs);
+  if (intact !== undefined)
+    return {
+      why: `its disk ${place} is the base of ${intact}, a former disk of ${other.guest} that a write would corrupt`,
+    };
+  const away = overlays.find(
+    (path, index) => found[index]?.status.is === "unknown" || isUnmounted(other, path, found[index]),
+  );
+  return away === undefined ? undefined : { why: silentStorage(away), isUnknown: true };
+}
+
+function formerDisksOn({ extension }: StoredRecord, base: string): readonly string[] {
+  const bases = Object.entries(extension?.formerBases ?? {});
+  return bases.flatMap(([path, backing]) => (path.startsWith("/") && backing.includes(base) ? path : []));
+}
+
+/** Whether a guest other than this one has left the overlay on `base`. */
+export function isFormerDiskOfAnother(ports: DependentPorts, guest: GuestId, overlay: string, base: string): boolean {
+  const own = meantRecord(ports, guest);
+  const others = ports.records.formerlyBackedBy(base).filter((other) => !(own && idOf(own) === idOf(other)));
+  return others.some((other) => isCurrent(ports, other) && formerDisksOn(other, base).includes(overlay));
+}
+
+/**
+ * Whether a guest may go on using a disk that others have at `alias`. The home of a stopped guest records a link that
+ * was pointed elsewhere, so neither disk need be new. The guest that names the file itself then keeps it.
+ */
+function* mayKeep(
+  ports: DependentPorts,
+  xml: string,
+  place: string,
+  alias: string,
+  users: readonly StoredRecord[],
+): Task<boolean> {
+  if (definedDisks(xml).some((disk) => disk.place === place && !disk.exclusive)) return true;
+  if (ports.realPath === undefined || users.some(({ extension }) => extension?.off === undefined)) return false;
+  return (yield* ports.realPath(alias)) === place;
 }
 
 /** Objects if a disk that the guest has never had is another's. A start needs no such check, because it claims the disk. */

@@ -8,7 +8,7 @@ import type { StateRecord, StoredRecord } from "../state-record.ts";
 import { all, type Task } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { belowOverlay } from "./data-check.ts";
-import { aliasesOf, formerOverlays, isNewPath, type LinkPorts, type PathSearch } from "./new-disks.ts";
+import { aliasesOf, formerOverlays, type LinkPorts, type PathSearch } from "./new-disks.ts";
 import { outdatedCopy } from "./outdated-copy.ts";
 
 export type KnownPaths = Pick<ReadonlySet<string>, "has">;
@@ -147,14 +147,9 @@ export function* overlaysOf(
     if (newer === undefined) return { unreadable: disk };
     for (const each of newer) overlays.add(each);
   }
-  const earlierUsers = isNewPath(record, disk) ? aliases.flatMap((path) => ports.records.formerlyOn(path)) : [];
-  for (const user of new Set([record, ...earlierUsers])) {
-    const own = canWait ? "running guest" : "starting guest";
-    const former = yield* formerOverlays(ports, user, disk, user === record ? own : "another guest");
-    if ("unreadable" in former) return former;
-    for (const each of former) overlays.add(each);
-  }
-  return [...overlays].filter((each) => !known.has(each));
+  const former = yield* formerOverlays(ports, record, disk, canWait);
+  if ("unreadable" in former) return former;
+  return [...new Set([...overlays, ...former])].filter((each) => !known.has(each));
 }
 
 /** Finds newer overlays of `path`. Skips those that the guest has left, unless written again, as by a later backup. */

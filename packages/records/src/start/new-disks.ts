@@ -7,7 +7,7 @@ import type { Task } from "../task.ts";
 import { isNewDisk } from "../written-disks.ts";
 
 export interface LinkPorts extends Pick<DiskPorts, "inspectDisks"> {
-  readonly records: Pick<RecordStore, "pathsWithInode" | "formerlyOn">;
+  readonly records: Pick<RecordStore, "pathsWithInode">;
   /** Undefined if the path cannot be resolved. Absent where there are no links. */
   realPath?(path: string): Task<string | undefined>;
 }
@@ -43,28 +43,27 @@ export function* aliasesOf(ports: LinkPorts, record: StateRecord | undefined, pa
  * those that are in another directory, have not been written, or lie above such an overlay. A base that was written
  * later has had them merged.
  *
- * @param asker decides which unreadable disks count, beside the recorded overlays. Lost storage must not keep a guest
- * from starting on a disk that it has never had, as in a restore, nor block a disk for all other guests.
+ * @param canWait whether the guest runs without the disk. Otherwise lost storage must not keep it from a disk that it
+ * has never had, as in a restore.
  */
 export function* formerOverlays(
   ports: Pick<DiskPorts, "inspectDisks" | "backingChain">,
   record: StateRecord | undefined,
   path: string,
-  asker: "running guest" | "starting guest" | "another guest",
+  canWait: boolean,
 ): Task<PathSearch> {
   const had = record?.extension?.formerDisks ?? [];
   const former = had.filter((each) => each.startsWith("/") && each !== path);
   if (former.length === 0 || !isNewPath(record, path)) return [];
   const [base, ...found] = yield* ports.inspectDisks([path, ...former].map(sourceAt));
-  const hasHad = asker !== "another guest" && (had.includes(path) || found.some((each) => isSameImage(base, each)));
+  const hasHad = had.includes(path) || found.some((each) => isSameImage(base, each));
+  const isStrict = canWait || hasHad;
   const overlays: string[] = [];
   for (const [index, each] of former.entries()) {
     const isLater = (found[index]?.stamp?.modifiedMs ?? -1) >= (base?.stamp?.modifiedMs ?? Number.POSITIVE_INFINITY);
     const chain = isLater ? yield* ports.backingChain(each) : [];
-    const isSilent = chain === undefined || found[index]?.status.is === "unknown";
-    const isLikely = hasHad || record?.extension?.formerBases?.[each]?.includes(path) === true;
-    if (isSilent && (isLikely || asker === "running guest")) return { unreadable: each };
-    if (isLikely && isUnmounted(record, each, found[index])) return { unreadable: each };
+    if (isStrict && (chain === undefined || found[index]?.status.is === "unknown")) return { unreadable: each };
+    if (hasHad && isUnmounted(record, each, found[index])) return { unreadable: each };
     const below = chain?.length ? yield* ports.inspectDisks(chain.map(sourceAt)) : [];
     if (below.some((image) => isSameImage(base, image))) overlays.push(each);
   }

@@ -26,11 +26,12 @@ import { all, attempt, type Task, unwrap } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { type AddedDiskObstacle, addedDiskObstacle, foreignDisk, withheldDisk } from "./added-disks.ts";
 import { type BaseObstacle, baseObstacles, withUnrecordedChains } from "./base-check.ts";
-import { baseOfAnother, type DependentPorts } from "./base-of-another.ts";
+import { baseOfAnother, type DependentPorts, isFormerDiskOfAnother } from "./base-of-another.ts";
 import { type ChainPorts, checkChain, isAboveRecord, isBarrier, type Overlay } from "./chain-check.ts";
 import { type CopyObstacle, copyObstacle } from "./copy-check.ts";
 import { dataFault, dataObstacle, type StartFacts } from "./data-check.ts";
 import { type DiskMoves, diskMoves } from "./disk-moves.ts";
+import { type DiskUse, diskUses } from "./disk-uses.ts";
 import { identityObstacle } from "./identity-check.ts";
 import { type LeftoverPorts, type Leftovers, leftoversOf } from "./leftovers.ts";
 import { type MetadataPorts, metadataObstacle } from "./metadata-check.ts";
@@ -446,8 +447,12 @@ export class StartCheck {
     if (incomplete !== undefined && withheld === undefined)
       this.#refused.set(guest, { xml, recorded: record?.xml, stated: ports.statedXml(guest), untilMs });
     else if (inspected !== undefined) this.#refused.delete(guest);
+    const baseAt = (target: string) => disksOf(xml).find((disk) => disk.target === target)?.source.place ?? "";
+    const overlays = verdict.overlays?.filter(
+      ({ path, target }) => !isFormerDiskOfAnother(ports, guest, path, baseAt(target)),
+    );
     return {
-      ...verdict,
+      ...(overlays && { overlays }),
       obstacle: withheld?.why ?? obstacle,
       ...(harm && { harmsAnother: true }),
       ...(harm?.remedy !== undefined && { remedy: harm.remedy, isFinal: true }),
@@ -460,8 +465,28 @@ export class StartCheck {
     return addedDiskObstacle(this.#ports, guest, `<domain><devices>${disk}</devices></domain>`);
   }
 
-  foreignDisk(guest: GuestId, xml: string, writes: boolean): Task<string | undefined> {
-    return foreignDisk(this.#ports, guest, xml, writes);
+  /**
+   * Says why a command must not use the disks of a guest that is off. Its result would pass the checks of a start, so a
+   * copy, a snapshot or a growth would turn data that a start refuses into the guest's state.
+   *
+   * @param xml the definition of the next start
+   */
+  *commandObstacle(guest: GuestId, xml: string, use: DiskUse): Task<string | undefined> {
+    const ports = this.#ports;
+    const { checksOverlays, mayBeDamaged, writes } = diskUses[use];
+    const foreign = yield* foreignDisk(ports, guest, xml, writes);
+    if (foreign !== undefined || this.waiver(guest) !== undefined) return foreign;
+    const record = this.recordOf(guest);
+    const [facts] = record === undefined ? [] : yield* this.#gather([{ record }]);
+    const lost = mayBeDamaged
+      ? facts?.record.disks.filter((_, index) => facts.disks[index]?.status.is === "missing")
+      : [];
+    const starting = disksOf(xml).filter(({ source }) => !lost?.some((disk) => disk.source.place === source.place));
+    return (
+      (facts && dataObstacle({ ...facts, starting, isForecast: true })) ??
+      (checksOverlays ? (yield* checkChain(ports, guest, record, xml)).obstacle : undefined) ??
+      (mayBeDamaged ? undefined : yield* this.incompleteCopy(guest, xml))
+    );
   }
 
   /**

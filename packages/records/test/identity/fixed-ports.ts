@@ -22,7 +22,7 @@ export function recordsIn(records: ReadonlyMap<string, StoredRecord>, displaced:
     formerlyNamed: (name: string) => having(storeOf(records.values()).formerlyNamed(name)),
     backedBy: (path: string) => having(storeOf(records.values()).backedBy(path)),
     withDiskAt: (path: string) => having(storeOf(records.values()).withDiskAt(path)),
-    formerlyOn: (path: string) => having(storeOf(records.values()).formerlyOn(path)),
+    formerlyBackedBy: (path: string) => having(storeOf(records.values()).formerlyBackedBy(path)),
     pathsWithInode: (inode: string) => storeOf(records.values(), displaced).pathsWithInode(inode),
     withFirmwareAt: (path: string) => having(storeOf(records.values()).withFirmwareAt(path)),
   };

@@ -194,6 +194,16 @@ describe("a restarted owner that has lost its running guest's record", () => {
   });
 });
 
+test("a running guest's record keeps the file that it has opened, although its link is pointed elsewhere", () => {
+  const { world, use, record } = running();
+  const onShare = (inode: string) => world.files.set("/vm/link", { ...file("link"), shared: true, inode });
+  onShare("7");
+  use(chain("/vm/link"));
+  onShare("8");
+  use(`${chain("/vm/link")} `);
+  expect(record()).toMatchObject({ xml: expect.stringMatching(/ $/), disks: [{ inode: "7" }] });
+});
+
 test("a former disk keeps the names of its backing images", () => {
   const { world, use, extension } = running();
   use(chain("/vm/overlay", "/vm/db"));

@@ -123,7 +123,7 @@ test.each<[World, string]>([
   [{ real: "/t", others: builtOn("/t") }, "its disk /t is a backing image of copy"],
   [{ isCut: true }, "its disk /b is incomplete"],
   [{ real: "/a" }, "its disk /b is already an image of its disk vda"],
-  [{ others: [guest("db", "c.1", { formerDisks: ["/b", "/former"] })] }, "is the base of the overlay /former"],
+  [{ others: [guest("db", "c.1", { formerBases: { "/former": ["/b"] } })] }, "base of /former, a former disk of db"],
   [{ others: builtOn("/b") }, "its disk /b is a backing image of copy"],
 ])("a running guest neither gets a disk that a start would refuse, nor is forecast to start: %#", (world, why) => {
   expect(judge(world)).toMatchObject({
@@ -198,8 +198,8 @@ test.each<World>([{ silent: "status" }, { missingFrom: "/" }])(
   "a base waits for the storage of the overlay that another guest has left on it: %j",
   (world) => {
     const left = { formerDisks: ["/former"], formerBases: { "/former": ["/b"] }, mounts: { "/former": "/nas" } };
-    const verdicts = judge({ ...world, others: [guest("db", "c.1", left)] });
-    expect(verdicts).toMatchObject({ added: { isUnknown: true }, start: { unreadable: "/former" } });
+    const { added } = judge({ ...world, others: [guest("db", "c.1", left)] });
+    expect(added).toEqual({ why: "the storage of its disk /former does not respond", isUnknown: true });
   },
 );
 
@@ -213,6 +213,36 @@ test.each<[string, string, object, boolean]>([
   });
   expect(finish(baseOfAnother(ports, "app", definition("/b")))?.why ?? "").toMatch(isRefused ? /same image as/ : /^$/);
 });
+
+test.each<[World, boolean]>([
+  [{ formerMs: 2 }, true],
+  [{ formerMs: 0 }, false],
+  [{ missingFrom: "/" }, false],
+])("a template stays off for another guest's former disk only while that is intact: %j", (world, isRefused) => {
+  const left = { formerBases: { "/former": ["/a"] }, mounts: { "/former": "/nas" } };
+  const { ports, finish } = worldOf({ ...world, isOff: true, others: [guest("db", "c.1", left)] });
+  expect(finish(baseOfAnother(ports, "web", definition("/a")))).toEqual(
+    isRefused ? { why: expect.stringContaining("a former disk of db") } : undefined,
+  );
+});
+
+test.each<[string, object, string, boolean]>([
+  ["the file itself, and the other guest is off", { off: "stopped" }, "/b", false],
+  ["the file itself, and the other guest runs", {}, "/b", true],
+  ["a hard link", { off: "stopped" }, "/alias", true],
+])(
+  "a stopped guest keeps a disk that another has by a second path, or not, if it names %s",
+  (_, other, real, isRefused) => {
+    const own = guest("app", "d.1", { off: "stopped" }, { disks: [disk("/b", { inode: "/b" })] });
+    const { ports, finish } = worldOf({ others: [...writing("/alias", other), own] });
+    const linked = {
+      ...(ports as object),
+      realPath: (path: string) => immediately(() => (path === "/alias" ? real : path)),
+    };
+    for (const writes of [true, false])
+      expect(finish(foreignDisk(linked as never, "app", definition("/b"), writes)) !== undefined).toBe(isRefused);
+  },
+);
 
 test("a record under the guest's former name is not another guest's", () => {
   const renamed = guest("old", "a.1", {}, { disks: [disk("/alias", { inode: "/b" })] });

@@ -50,8 +50,8 @@ import {
   readTaskDisks,
   redefine,
   refusal,
-  requireCompleteDisks,
   requireImages,
+  requireUsableDisks,
   type TaskControl,
   type TaskDependencies,
   type TaskDisk,
@@ -215,7 +215,7 @@ async function capture(job: Capture) {
   const disks = (await readTaskDisks(deps, present)).filter(({ element }) => !childNamed(element, "shareable"));
   const why = whyNotSaved(promise, disks, running !== undefined);
   if (why !== undefined) throw refusal(`${guest} cannot be backed up: ${why}`);
-  if (running === undefined) await requireCompleteDisks(deps, guest, next);
+  if (running === undefined) await requireUsableDisks(deps, guest, next, "copy");
   let firmware: SavedGuest["firmware"] = [];
   const readState = async () => {
     firmware = await Promise.all(firmwareLocations(present).map((location) => savedFirmware(job, location)));

@@ -6,7 +6,7 @@ import { cloneGuest } from "./clone-task.ts";
 
 export const cloneTasks: TaskRows<"clone"> = {
   clone: {
-    plan: diskPlanner(cloneGuest, "only-read"),
+    plan: diskPlanner(cloneGuest, "copy"),
     text: (guest, { name }) => `clone ${guest} to ${name}`,
     recovery: fileCreation,
     // A clone may also have a file, for its UEFI variables. That is made last, so its recovery decides.

@@ -3,6 +3,7 @@ import { disksByTarget, imageFormat, writeXml, writtenDisks, type XmlElement } f
 import { GuestImages } from "@berth/drivers/libvirt/guest-images";
 import { sourceAt } from "@berth/records/disks";
 import type { RebuildKeeper } from "@berth/records/rebuild/rebuild-keeper";
+import type { DiskUse } from "@berth/records/start/disk-uses";
 import type { StartCheck } from "@berth/records/start/start-check";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type DiskSource, diskHost, type InspectedDisk, inspectDisks } from "@berth/storage";
@@ -35,10 +36,7 @@ export interface TaskDependencies
   readonly hypervisors: Pick<HostHypervisors, "of" | "uriOf" | "hasMemory" | "connections">;
   readonly records: Pick<StateRecordStore, "get" | "guests" | "withFirmwareAt">;
   readonly startCheck: IdentityCheck &
-    Pick<
-      StartCheck,
-      "addedDiskObstacle" | "baseObstacles" | "dataObstacles" | "foreignDisk" | "incompleteCopy" | "reverting"
-    >;
+    Pick<StartCheck, "addedDiskObstacle" | "baseObstacles" | "commandObstacle" | "dataObstacles" | "reverting">;
   readonly recorder: Pick<StateRecorder, "machine" | "aboutToCommit" | "endStop">;
   readonly preparer: Pick<StartPreparer, "redefine">;
   readonly backups: BackupStore;
@@ -265,14 +263,11 @@ export function lvmHint(path: string | undefined, command: string): string {
 }
 
 /** The definition of a guest that is off can have a disk on which it would not be started. */
-export async function requireOwnDisks(deps: TaskDependencies, guest: GuestId, definition: XmlElement, writes: boolean) {
-  const why = await promiseOf(deps.startCheck.foreignDisk(guest, writeXml(definition), writes));
-  if (why !== undefined)
-    throw refusal(`the disks of ${guest} cannot be ${writes ? "changed" : "copied"}, because ${why}`);
-}
-
-/** A copy, a snapshot or a growth would turn half a disk into one that looks complete. */
-export async function requireCompleteDisks(deps: TaskDependencies, guest: GuestId, definition: XmlElement) {
-  const why = await promiseOf(deps.startCheck.incompleteCopy(guest, writeXml(definition)));
+export async function requireUsableDisks(deps: TaskDependencies, guest: GuestId, definition: XmlElement, use: DiskUse) {
+  const check = () => promiseOf(deps.startCheck.commandObstacle(guest, writeXml(definition), use));
+  if ((await check()) === undefined) return;
+  // The operator may just have put another file in place, which becomes the disk once the home has recorded it.
+  await recordAtHome(deps, guest);
+  const why = await check();
   if (why !== undefined) throw refusal(`${guest} cannot be used as it is, because ${why}`);
 }

@@ -3,6 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { GuestId } from "@berth/claims";
 import type { GuestImages } from "@berth/drivers/libvirt/guest-images";
 import { guestWord } from "@berth/model";
+import type { DiskUse } from "@berth/records/start/disk-uses";
 import { diskHost, refuseBackupFiles } from "@berth/storage";
 import { promiseOf } from "../../core/tasks.ts";
 import { nextDefinition } from "../../guests/definitions/next-definition.ts";
@@ -16,9 +17,8 @@ import {
   recordAtHome,
   redefine,
   refusal,
-  requireCompleteDisks,
   requireImages,
-  requireOwnDisks,
+  requireUsableDisks,
   type TaskControl,
   type TaskDependencies,
   type TaskPlanner,
@@ -41,7 +41,7 @@ export function planner<Task extends GuestTask>(
 /** For a task on the disks of a guest that runs here or is stopped here. */
 export function diskPlanner<Task extends GuestTask>(
   plan: (subject: DiskGuest, task: Task) => Promise<PlannedTask>,
-  checks: DiskChecks = "all",
+  checks: DiskChecks = "change",
 ): TaskPlanner<Task> {
   return (subject, task, use) =>
     withSettledGuest(subject, checks, async (running) => {
@@ -54,8 +54,8 @@ export function diskPlanner<Task extends GuestTask>(
     });
 }
 
-/** Which checks of a start the present disks of a stopped guest must pass. */
-export type DiskChecks = "all" | "only-read" | "may-be-incomplete" | "none";
+/** What a task does with the present disks of a stopped guest. */
+export type DiskChecks = DiskUse | "none";
 
 /** Refuses a guest that is neither running nor stopped here. `use` gets its images if it has a process. */
 export async function withSettledGuest<Result>(
@@ -67,7 +67,7 @@ export async function withSettledGuest<Result>(
   await redefine(deps, guest);
   await using running = await openIfActive(deps, guest);
   await requireSettled(deps, guest, running !== undefined);
-  if (running === undefined) await requireSoundDisks(deps, guest, checks);
+  if (running === undefined && checks !== "none") await requireSoundDisks(deps, guest, checks);
   return await use(running);
 }
 
@@ -106,13 +106,11 @@ async function requireSettled(deps: TaskDependencies, guest: GuestId, isActive: 
   if (elsewhere !== undefined) throw refusal(`the state of ${guest} is not here: ${elsewhere.why}`);
 }
 
-/** Makes those checks of a start that keep a task from damaging a backup or another guest, or from hiding half a copy. */
-async function requireSoundDisks(deps: TaskDependencies, guest: GuestId, checks: DiskChecks): Promise<void> {
-  const next = checks === "none" ? undefined : await nextDefinition(deps, guest);
+async function requireSoundDisks(deps: TaskDependencies, guest: GuestId, use: DiskUse): Promise<void> {
+  const next = await nextDefinition(deps, guest);
   if (next === undefined) return;
   await refuseBackupFiles(next, diskHost(deps.policy.resolveVolume));
-  if (checks !== "may-be-incomplete") await requireCompleteDisks(deps, guest, next);
-  await requireOwnDisks(deps, guest, next, checks !== "only-read");
+  await requireUsableDisks(deps, guest, next, use);
 }
 
 async function run(deps: TaskDependencies, guest: GuestId, planned: PlannedTask, control: TaskControl): Promise<void> {

@@ -71,8 +71,7 @@ function snapshotPlanner<Task extends TaskOf<SnapshotKind>>(
   planInImages: (subject: TaskGuest, task: Task) => PlannedTask | Promise<PlannedTask>,
 ): TaskPlanner<Task> {
   return (job, task, use) =>
-    // A revert may discard the incomplete image.
-    withSettledGuest(job, task.kind === "revert-snapshot" ? "may-be-incomplete" : "all", async (running) => {
+    withSettledGuest(job, task.kind === "revert-snapshot" ? "revert" : "change", async (running) => {
       const { deps, guest, jobId } = job;
       await defineFirst(deps, guest, "libvirt keeps snapshots only for a domain");
       const later = running === undefined ? await dropDetachedDisks(deps, guest) : [];

@@ -7,7 +7,7 @@ import { moveToPool, recoverMovedDisk } from "./volume-move.ts";
 
 export const volumeTasks: TaskRows<"move-disk" | "delete-volumes" | "repair-replicas" | "verify-replicas"> = {
   "move-disk": {
-    plan: diskPlanner(moveToPool, "only-read"),
+    plan: diskPlanner(moveToPool, "move"),
     text: (guest, { target }) => `move disk ${target} of ${guest}`,
     volumeRecovery: { recover: recoverMovedDisk },
   },

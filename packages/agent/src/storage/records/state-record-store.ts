@@ -90,8 +90,8 @@ export class StateRecordStore {
     return this.machine.withDiskAt(path);
   }
 
-  formerlyOn(path: string): readonly StoredRecord[] {
-    return this.machine.formerlyOn(path);
+  formerlyBackedBy(path: string): readonly StoredRecord[] {
+    return this.machine.formerlyBackedBy(path);
   }
 
   pathsWithInode(inode: string): readonly string[] {
