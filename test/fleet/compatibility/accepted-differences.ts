@@ -11,4 +11,15 @@ export interface AcceptedDifference {
   readonly commands: Readonly<Record<string, readonly (string | RegExp)[]>>;
 }
 
-export const acceptedDifferences: readonly AcceptedDifference[] = [];
+export const acceptedDifferences: readonly AcceptedDifference[] = [
+  {
+    wasWrong: "With default settings, a failover did not wait for evidence that the last writes had ended.",
+    conditions: ["running"],
+    commands: { "check /run/site/promises.cf": [/^json\.items: .*"DISK_NO_FENCE".* -> \[\]$/] },
+  },
+  {
+    wasWrong: "A new guest was given the disk name of a deleted one, and so was refused.",
+    conditions: ["running"],
+    commands: { "new $g $small --pool tank --push --dry-run": ["exit: 6 -> 0"] },
+  },
+];

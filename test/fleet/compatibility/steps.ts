@@ -182,7 +182,7 @@ export const fleetSteps: readonly Step[] = [
 export const newGuestSteps: readonly Step[] = [
   { command: "new $g $small --pool tank --push" },
   { command: "delete $g", leaves: "deleted" },
-  { command: "new $g $small --pool tank --push --dry-run", exit: refused, leaves: "deleted" },
+  { command: "new $g $small --pool tank --push --dry-run", leaves: "deleted" },
   { command: "clone db $g --down --dry-run", leaves: "deleted" },
   { command: "delete $g --disks", leaves: "deleted" },
 ];
