@@ -62,16 +62,16 @@ test("no command on a stopped guest changes another guest's disk that policy has
 test("no command takes an old copy under an unmounted share for a stopped guest's disk", async () => {
   await sh("mkdir -m 777 export spare; truncate -s 4M export/old.raw; chmod 666 export/old.raw");
   await run(`pool add spare dir:${nasPath}/spare`);
-  await sh(`mkdir /run/mount; truncate -s 4M /run/mount/old.raw; mount --bind ${nasPath}/export /run/mount`);
+  await sh(`mkdir /run/share; truncate -s 4M /run/share/old.raw; mount --bind ${nasPath}/export /run/share`);
   await run("policy pull /run/old");
-  await sh(`sed -i "/<name>db</ s|</devices>|${diskXml("/run/mount/old.raw", "", "vdb")}&|" /run/old/*.cf`);
+  await sh(`sed -i "/<name>db</ s|</devices>|${diskXml("/run/share/old.raw", "", "vdb")}&|" /run/old/*.cf`);
   await run("policy push /run/old --wait --yes");
   await run("start db");
   await run("stop db --yes");
-  await sh("umount /run/mount");
+  await sh("umount /run/share");
   for (const command of ["set db --pool spare", "clone db twin", "snapshot create db one", "set db --disk vdb=16M"])
-    expect(await run(command, 6)).toContain("/run/mount/old.raw is not the disk that it last wrote");
-  await sh(`mount --bind ${nasPath}/export /run/mount`);
+    expect(await run(command, 6)).toContain("/run/share/old.raw is not the disk that it last wrote");
+  await sh(`mount --bind ${nasPath}/export /run/share`);
   await run("set db --pool spare");
 });
 
