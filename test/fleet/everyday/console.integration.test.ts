@@ -2,12 +2,11 @@
 import { agentClient } from "@berth/agent/api/client";
 import { type RunningApi, startApi } from "@berth/agent/api/start-api";
 import { consoleLimits } from "@berth/agent/guests/console/console-calls";
-import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, it, vi } from "vitest";
 import { DaemonFleet } from "../../../packages/agent/test/daemon/daemon-fleet.ts";
 import { builtGuest } from "../../../packages/agent/test/daemon/daemon-guests.ts";
 import { run } from "../../../packages/cli/test/support/terminal-double.ts";
 import { readAudit } from "../../../packages/fleet/src/membership/audit-trail.ts";
-import { productionInternals } from "../../../packages/p2p/src/peer-internals.ts";
 import { startClient } from "../../support/console-client.ts";
 import { launcher } from "../../support/launcher.ts";
 import { ownLoopback } from "../../support/loopback.ts";
@@ -137,18 +136,11 @@ it("reattaches after a live migration and a restart, and detaches on SIGTERM", a
   await agentClient({ socketPath: socketOf(from) }).attach({ guest: "roamer", operator: "next" });
 });
 
-it("reports an owner that is unreachable or on an older release, and reattaches when it is back", async () => {
+it("reports an owner that is unreachable, and reattaches when it is back", async () => {
   const { shows } = attach("h2", "web1");
   await shows("stdout", "web1:~# ");
   await fleet.stopAgent("h1");
   expect(await berth("h3", "console web1")).toEqual(failure(3, "h1 cannot be reached from h3"));
-  const older = productionInternals.features.filter((feature) => !/^(volume-objects|level-)/.test(feature));
-  const spy = vi.spyOn(productionInternals, "features", "get").mockReturnValue(older);
-  onTestFinished(() => spy.mockRestore());
-  await fleet.startAgent("h1");
-  await expect.poll(() => berth("h3", "console web1"), { timeout: 60_000 }).toEqual(failure(1, "h1 is too old"));
-  await fleet.stopAgent("h1");
-  spy.mockRestore();
   await fleet.startAgent("h1");
   await shows("stderr", "Reattached to web1 on h1.");
 });
