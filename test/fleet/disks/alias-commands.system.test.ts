@@ -1,6 +1,7 @@
 /** Commands must see that a guest uses an image, by whichever path it does. */
 import { expect, test } from "vitest";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
+import { berth } from "../../support/fleet/moving-fleet.ts";
 import { diskSite, diskXml, soon } from "./site.ts";
 
 const { fleet, on, run, sh, contentsOf } = diskSite(
@@ -17,6 +18,22 @@ const { fleet, on, run, sh, contentsOf } = diskSite(
 function addGuest(name: string, file: string) {
   const [first] = fleet().promises;
   fleet().setPolicy([...fleet().promises, { ...first, name, devices: diskXml(file) }]);
+}
+
+async function editPolicy(script: string) {
+  await sh("rm -rf /run/edited");
+  await run("policy pull /run/edited");
+  await sh(`sed -i "${script}" /run/edited/*.cf`);
+  await run("policy push /run/edited --wait --yes");
+}
+
+/** Adds a guest on h1 to a policy that was pushed. */
+async function addPushed(name: string, file: string, state: "running" | "down" = "running") {
+  const xml = `<domain type='qemu'><name>${name}</name><memory unit='MiB'>32</memory><os><type>hvm</type></os>`;
+  await sh(`echo "${xml}<devices>${diskXml(file)}</devices></domain>" > /run/added.xml; virsh define /run/added.xml`);
+  if (state === "running") await sh(`virsh start ${name}`);
+  await run(`import ${name} --host h1 --push --yes`);
+  if (state === "running") await on("h1").runs(name);
 }
 
 test("a guest does not get its own disk by another path", async () => {
@@ -47,9 +64,7 @@ test("a template neither starts nor loses its image while a guest is built on it
 });
 
 test("no command on a stopped guest changes another guest's disk that policy has given to it", async () => {
-  await run("policy pull /run/site");
-  await sh(`sed -i "/<name>web</ s|</devices>|${diskXml("link.qcow2", "", "vdb")}&|" /run/site/*.cf`);
-  await run("policy push /run/site --wait --yes");
+  await editPolicy(`/<name>web</ s|</devices>|${diskXml("link.qcow2", "", "vdb")}&|`);
   await run("stop web db --yes");
   const before = await sh("sha256sum db.qcow2");
   for (const command of ["snapshot create web one", "set web --disk vdb=16M"])
@@ -63,9 +78,7 @@ test("no command takes an old copy under an unmounted share for a stopped guest'
   await sh("mkdir -m 777 export spare; truncate -s 4M export/old.raw; chmod 666 export/old.raw");
   await run(`pool add spare dir:${nasPath}/spare`);
   await sh(`mkdir /run/share; truncate -s 4M /run/share/old.raw; mount --bind ${nasPath}/export /run/share`);
-  await run("policy pull /run/old");
-  await sh(`sed -i "/<name>db</ s|</devices>|${diskXml("/run/share/old.raw", "", "vdb")}&|" /run/old/*.cf`);
-  await run("policy push /run/old --wait --yes");
+  await editPolicy(`/<name>db</ s|</devices>|${diskXml("/run/share/old.raw", "", "vdb")}&|`);
   await run("start db");
   await run("stop db --yes");
   await sh("umount /run/share");
@@ -73,6 +86,44 @@ test("no command takes an old copy under an unmounted share for a stopped guest'
     expect(await run(command, 6)).toContain("/run/share/old.raw is not the disk that it last wrote");
   await sh(`mount --bind ${nasPath}/export /run/share`);
   await run("set db --pool spare");
+});
+
+test("the base of a disk that another guest has left is neither merged into nor deleted", async () => {
+  await sh("mkdir -m 777 images; truncate -s 4M images/base.raw; chmod 666 images/base.raw");
+  await addPushed("base", "images/base.raw");
+  await run("set base --shutdown-timeout 1s");
+  await run("stop base --yes");
+  await run("snapshot create base one");
+  await sh(`qemu-img create -f qcow2 -F raw -b ${nasPath}/images/base.raw left.qcow2; chmod 666 left.qcow2`);
+  await addPushed("mover", "left.qcow2");
+  await run("set mover --pool spare");
+  const user = `the former disk ${nasPath}/left.qcow2 of mover uses`;
+  await expect.poll(() => run("delete base --disks --dry-run"), soon).toContain(user);
+  expect(await run("snapshot delete base one --yes", 6)).toContain(user);
+  await sh("rm left.qcow2");
+  await run("snapshot delete base one --yes");
+});
+
+test("a running guest gets no snapshot while its link leads to another file than it has open", async () => {
+  await sh("truncate -s 4M first.raw second.raw; chmod 666 *.raw; ln -s first.raw turned.raw");
+  await addPushed("turned", "turned.raw");
+  await sh("ln -sfn second.raw turned.raw");
+  await expect
+    .poll(() => berth(fleet().host("h1"), "snapshot create turned one --dry-run"), soon)
+    .toMatchObject({
+      stderr: expect.stringContaining("is no longer the file that turned has open"),
+    });
+  await sh("ln -sfn first.raw turned.raw");
+  await run("set turned --shutdown-timeout 1s");
+  await run("stop turned --yes");
+  await editPolicy("s|turned.raw|first.raw|");
+  expect(await run("snapshot create turned one", 6)).toContain("policy moves the disk vda of turned");
+});
+
+test("a guest that is down is not brought up on another guest's disk", async () => {
+  await addPushed("double", "second.raw");
+  await addPushed("shadow", "second.raw", "down");
+  expect(await run("set shadow --up", 4)).toContain("are promised with the same writable disk");
 });
 
 test("the first disk of a guest in a pool is not detached while its host is dead", async () => {

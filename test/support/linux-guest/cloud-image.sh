@@ -11,7 +11,7 @@ chmod 755 "$work"
 cd "$work"
 
 mmdebstrap --quiet --variant=essential --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/man/*' \
-  --include=systemd-sysv,udev,kmod,ifupdown,isc-dhcp-client,cloud-init,sudo,openssh-server,qemu-guest-agent \
+  --include=systemd-sysv,dbus,udev,kmod,ifupdown,isc-dhcp-client,cloud-init,sudo,openssh-server,qemu-guest-agent \
   --include=linux-image-cloud-amd64,tiny-initramfs,syslinux,syslinux-common,systemd-boot-efi,postgresql \
   --customize-hook='chroot "$1" sh -c "mktirfs -o /initrd -m no --include-modules=virtio_pci,virtio_blk \$(ls /lib/modules)"' \
   bookworm tree

@@ -1,6 +1,6 @@
 import { type GuestId, versionHost } from "@berth/claims";
 import { definedDisks } from "../disk-users.ts";
-import { type FoundDisk, sourceAt } from "../disks.ts";
+import type { FoundDisk } from "../disks.ts";
 import { guestsOfUuid } from "../identity/known-guests.ts";
 import { type MeaningPorts, meantRecord } from "../identity/promise-meaning.ts";
 import type { RecordStore } from "../record-store.ts";
@@ -8,6 +8,7 @@ import { idOf, type StoredRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
 import { disksOf, isNewDisk } from "../written-disks.ts";
 import { silentStorage } from "./chain-check.ts";
+import { formerDisksOn, formerOverlayOn } from "./former-bases.ts";
 import { aliasesOf, isUnmounted, type LinkPorts } from "./new-disks.ts";
 
 export interface DependentPorts extends LinkPorts, MeaningPorts {
@@ -60,7 +61,8 @@ export function* baseOfAnother(
       const why = `its disk ${place} is the same image as ${path}, which is the disk of`;
       if (current.length > 0 && (isNew || !(yield* mayKeep(ports, xml, place, path, current))))
         return { why: `${why} another guest`, remedy: "give it a copy, or name that path to hand the disk over" };
-      if (isNew && users.length > 0) return { why: `${why} a deleted guest, and a rollback could bring that one back` };
+      if (isNew && users.some((user) => stateOf(ports, user) === "deleted"))
+        return { why: `${why} a deleted guest, and a rollback could bring that one back` };
     }
     const twin = own?.disks.find(
       (disk) =>
@@ -91,33 +93,15 @@ export function* baseOfAnother(
     }
   for (const { place, isNew } of places)
     for (const other of ports.records.formerlyBackedBy(place).filter(isOther)) {
-      const harm = yield* baseOfFormerDisk(ports, other, place);
+      const overlay = yield* formerOverlayOn(ports, other, place);
+      if (overlay?.isUnknown === false)
+        return {
+          why: `its disk ${place} is the base of ${overlay.path}, a former disk of ${other.guest} that a write would corrupt`,
+        };
       // Retired storage would otherwise block every start of a template.
-      if (harm !== undefined && (isNew || !harm.isUnknown)) return harm;
+      if (overlay !== undefined && isNew) return { why: silentStorage(overlay.path), isUnknown: true };
     }
   return undefined;
-}
-
-/** A guest may return to a disk that it has left, as by the undoing of a restore, until the disk's base is written. */
-function* baseOfFormerDisk(ports: DependentPorts, other: StoredRecord, place: string): Task<Harm | undefined> {
-  const overlays = formerDisksOn(other, place);
-  const [base, ...found] = yield* ports.inspectDisks([place, ...overlays].map(sourceAt));
-  if (base?.stamp === undefined || (!base.shared && other.host !== versionHost(ports.self))) return undefined;
-  const { modifiedMs } = base.stamp;
-  const intact = overlays.find((_, index) => (found[index]?.stamp?.modifiedMs ?? -1) >= modifiedMs);
-  if (intact !== undefined)
-    return {
-      why: `its disk ${place} is the base of ${intact}, a former disk of ${other.guest} that a write would corrupt`,
-    };
-  const away = overlays.find(
-    (path, index) => found[index]?.status.is === "unknown" || isUnmounted(other, path, found[index]),
-  );
-  return away === undefined ? undefined : { why: silentStorage(away), isUnknown: true };
-}
-
-function formerDisksOn({ extension }: StoredRecord, base: string): readonly string[] {
-  const bases = Object.entries(extension?.formerBases ?? {});
-  return bases.flatMap(([path, backing]) => (path.startsWith("/") && backing.includes(base) ? path : []));
 }
 
 /** Whether a guest other than this one has left the overlay on `base`. */
@@ -162,7 +146,12 @@ function otherUsers(ports: DependentPorts, guest: GuestId, path: string): readon
 }
 
 function isCurrent(ports: DependentPorts, other: StoredRecord): boolean {
-  return guestsOfUuid(ports, other.uuid).some(({ record, state }) => record === other && state !== "deleted");
+  return (stateOf(ports, other) ?? "deleted") !== "deleted";
+}
+
+/** Undefined if the guest has a newer record, as under another name. */
+function stateOf(ports: DependentPorts, other: StoredRecord) {
+  return guestsOfUuid(ports, other.uuid).find(({ record }) => record === other)?.state;
 }
 
 /** Whether the path leads to another file than in the last run, as a link does that was pointed elsewhere. */

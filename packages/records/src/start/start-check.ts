@@ -32,6 +32,7 @@ import { type CopyObstacle, copyObstacle } from "./copy-check.ts";
 import { dataFault, dataObstacle, type StartFacts } from "./data-check.ts";
 import { type DiskMoves, diskMoves } from "./disk-moves.ts";
 import { type DiskUse, diskUses } from "./disk-uses.ts";
+import { type FormerOverlay, formerOverlayOn } from "./former-bases.ts";
 import { identityObstacle } from "./identity-check.ts";
 import { type LeftoverPorts, type Leftovers, leftoversOf } from "./leftovers.ts";
 import { type MetadataPorts, metadataObstacle } from "./metadata-check.ts";
@@ -465,6 +466,10 @@ export class StartCheck {
     return addedDiskObstacle(this.#ports, guest, `<domain><devices>${disk}</devices></domain>`);
   }
 
+  formerOverlayOn(record: StateRecord, base: string): Task<FormerOverlay | undefined> {
+    return formerOverlayOn(this.#ports, record, base);
+  }
+
   /**
    * Says why a command must not use the disks of a guest that is off. Its result would pass the checks of a start, so a
    * copy, a snapshot or a growth would turn data that a start refuses into the guest's state.
@@ -473,19 +478,15 @@ export class StartCheck {
    */
   *commandObstacle(guest: GuestId, xml: string, use: DiskUse): Task<string | undefined> {
     const ports = this.#ports;
-    const { checksOverlays, mayBeDamaged, writes } = diskUses[use];
+    const { checksOverlays, mayBeIncomplete, writes } = diskUses[use];
     const foreign = yield* foreignDisk(ports, guest, xml, writes);
     if (foreign !== undefined || this.waiver(guest) !== undefined) return foreign;
     const record = this.recordOf(guest);
     const [facts] = record === undefined ? [] : yield* this.#gather([{ record }]);
-    const lost = mayBeDamaged
-      ? facts?.record.disks.filter((_, index) => facts.disks[index]?.status.is === "missing")
-      : [];
-    const starting = disksOf(xml).filter(({ source }) => !lost?.some((disk) => disk.source.place === source.place));
     return (
-      (facts && dataObstacle({ ...facts, starting, isForecast: true })) ??
+      (facts && dataObstacle({ ...facts, starting: disksOf(xml), isForecast: true })) ??
       (checksOverlays ? (yield* checkChain(ports, guest, record, xml)).obstacle : undefined) ??
-      (mayBeDamaged ? undefined : yield* this.incompleteCopy(guest, xml))
+      (mayBeIncomplete ? undefined : yield* this.incompleteCopy(guest, xml))
     );
   }
 

@@ -14,7 +14,7 @@ test.each<[string, (world: World) => unknown, string, readonly string[]]>([
     "is not the disk that it last wrote",
     ["copy", "move", "change", "revert"],
   ],
-  ["no disk", ({ files }) => files.set("/vm/db", missing), "is missing", ["copy", "move", "change"]],
+  ["no disk", ({ files }) => files.set("/vm/db", missing), "is missing", ["copy", "move", "change", "revert"]],
   ["a newer overlay", ({ overlays }) => overlays.set("/vm/db", ["/vm/top"]), "newer overlay", ["move", "change"]],
 ])("commands on a stopped guest refuse what its start would: %s", (_, change, why, refused) => {
   const { world, check, finish } = stopped();

@@ -2,9 +2,11 @@ import { existsSync } from "node:fs";
 import type { GuestId } from "@berth/claims";
 import { withFollowedPolicy } from "@berth/host-policy/rollout/followed-policy";
 import { type FoundDisk, fingerprintOf, isSameDisk, isSameImage, sourceAt } from "@berth/records/disks";
+import type { KnownGuest } from "@berth/records/identity/known-guests";
 import { AgentError, conditionOf, reasonOf } from "@berth/runtime/agent-error";
 import { backingChain, type DiskSource, diskHost } from "@berth/storage";
 import { writtenPaths } from "../../converge/new-guest-policy.ts";
+import { promiseOf } from "../../core/tasks.ts";
 import type { KnownImage } from "../../guests/guest-calls.ts";
 import { statedSources } from "./stated-sources.ts";
 import { guestHosts, inspect, refusal, type TaskDependencies } from "./task-context.ts";
@@ -62,7 +64,8 @@ export async function localImageUsers(
   const distinct = (uses: readonly Use[]) => [
     ...new Map(uses.filter(({ guest }) => guest !== except).map((use) => [use.source.place, use])).values(),
   ];
-  const recorded = recordedUses(deps, except);
+  const others = otherGuests(deps, except);
+  const recorded = [...others.flatMap(recordedUses), ...(await formerUses(deps, others))];
   const stated = distinct([...(await definedUses(deps)), ...promisedUses(deps)]);
   // A record lists the backing images of its disks. Those of other images are only in their headers.
   const hasChain = new Set(
@@ -124,19 +127,35 @@ async function domainUses({ hypervisors }: TaskDependencies, guest: GuestId): Pr
 }
 
 /** A record under a former name of the excepted guest has its id. A displaced guest may return to its disks. */
-function recordedUses({ records, startCheck, backups }: TaskDependencies, except = ""): readonly Use[] {
+function otherGuests({ records, startCheck, backups }: TaskDependencies, except = ""): readonly KnownGuest[] {
   const ownId = backups.formerGuest(except)?.id ?? backups.idOf(except);
   const known = records.guests.flatMap((name) => startCheck.guestsNamed(name).filter((each) => each.name === name));
-  return known.flatMap(({ id, name, state, record, disks }) => {
-    const guest = state === "displaced" ? `an earlier guest named ${name}` : name;
-    if (state === "deleted" || id === ownId) return [];
-    if (record === undefined) return disks.map((place) => ({ guest, source: sourceAt(place) }));
-    const sources = record.disks.flatMap(({ source, backing }) => [source, ...backing.map(sourceAt)]);
-    // A displaced guest's local firmware state returns from its record.
-    const copied = state === "displaced" ? record.firmware.flatMap(({ path, shared }) => (shared ? [] : path)) : [];
-    const stated = usesIn(guest, record.xml).filter(({ source }) => !copied.includes(source.place));
-    return [...stated, ...sources.map((source) => ({ guest, source }))];
+  return known.filter(({ id, state }) => state !== "deleted" && id !== ownId);
+}
+
+const titleOf = ({ name, state }: KnownGuest) => (state === "displaced" ? `an earlier guest named ${name}` : name);
+
+function recordedUses(known: KnownGuest): readonly Use[] {
+  const [{ state, record, disks }, guest] = [known, titleOf(known)];
+  if (record === undefined) return disks.map((place) => ({ guest, source: sourceAt(place) }));
+  const sources = record.disks.flatMap(({ source, backing }) => [source, ...backing.map(sourceAt)]);
+  // A displaced guest's local firmware state returns from its record.
+  const copied = state === "displaced" ? record.firmware.flatMap(({ path, shared }) => (shared ? [] : path)) : [];
+  const stated = usesIn(guest, record.xml).filter(({ source }) => !copied.includes(source.place));
+  return [...stated, ...sources.map((source) => ({ guest, source }))];
+}
+
+/** The backing images of the disks that were kept after a restore, a move or a detach. */
+async function formerUses({ startCheck }: TaskDependencies, guests: readonly KnownGuest[]): Promise<readonly Use[]> {
+  const uses = guests.flatMap((known) => {
+    const { record } = known;
+    if (record?.extension?.formerBases === undefined) return [];
+    return [...new Set(Object.values(record.extension.formerBases).flat())].map(async (base) => {
+      const overlay = await promiseOf(startCheck.formerOverlayOn(record, base));
+      return overlay ? [{ guest: `the former disk ${overlay.path} of ${titleOf(known)}`, source: sourceAt(base) }] : [];
+    });
   });
+  return (await Promise.all(uses)).flat();
 }
 
 function promisedUses({ policy: { inForce }, config }: TaskDependencies): readonly Use[] {

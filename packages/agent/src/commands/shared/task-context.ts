@@ -36,7 +36,10 @@ export interface TaskDependencies
   readonly hypervisors: Pick<HostHypervisors, "of" | "uriOf" | "hasMemory" | "connections">;
   readonly records: Pick<StateRecordStore, "get" | "guests" | "withFirmwareAt">;
   readonly startCheck: IdentityCheck &
-    Pick<StartCheck, "addedDiskObstacle" | "baseObstacles" | "commandObstacle" | "dataObstacles" | "reverting">;
+    Pick<
+      StartCheck,
+      "addedDiskObstacle" | "baseObstacles" | "commandObstacle" | "dataObstacles" | "formerOverlayOn" | "reverting"
+    >;
   readonly recorder: Pick<StateRecorder, "machine" | "aboutToCommit" | "endStop">;
   readonly preparer: Pick<StartPreparer, "redefine">;
   readonly backups: BackupStore;

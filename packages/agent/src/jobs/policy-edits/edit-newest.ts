@@ -134,9 +134,20 @@ async function checkEdit(
     });
   const isNamed = ({ name }: EnvironmentPromise) => names.includes(name);
   const changes = promiseChanges(before.promises.filter(isNamed), after.filter(isNamed));
+  const wereDown = before.promises.filter((each) => isNamed(each) && each.state === "down").map(({ name }) => name);
+  // Policy may give a guest that is down another's disk, and the hosts would reject the policy that lets it run.
+  if (after.some(({ name, state }) => wereDown.includes(name) && state !== "down"))
+    await refuseSharedDisks(load, config);
   const sizes = wantedGuests(after.filter(isNamed));
   // Strings can be slices of a policy's whole text, which a copy does not keep alive.
   return structuredClone({ content, changes, warnings, sizes, edits });
+}
+
+/** Imports lazily, because each command starts a thread for its edit, and few need the storage code. */
+async function refuseSharedDisks(load: PolicyLoad, config: BerthConfig): Promise<void> {
+  const { diskHostFor } = await import("@berth/host-policy/disk-host");
+  const { identityFindings } = await import("@berth/host-policy/identity-findings");
+  refuseErrors(identityFindings(load.promises, await diskHostFor(load.promises, config), load.sources), load);
 }
 
 /** Returns the warnings. An error that is confined to one promise (`harms`) fails only that promise. */
