@@ -123,7 +123,7 @@ test("a running guest gets no snapshot while its link leads to another file than
 test("a guest that is down is not brought up on another guest's disk", async () => {
   await addPushed("double", "second.raw");
   await addPushed("shadow", "second.raw", "down");
-  expect(await run("set shadow --up", 4)).toContain("are promised with the same writable disk");
+  expect(await run("set shadow --up", 1)).toContain("are promised with the same writable disk");
 });
 
 test("the first disk of a guest in a pool is not detached while its host is dead", async () => {
