@@ -21,6 +21,7 @@ import {
   sameImageName,
   sameSource,
   statesVariablesPath,
+  textOf,
   usesDisk,
   withFirmwareAt,
   withImageOf,
@@ -69,7 +70,9 @@ export function keptImages(wanted: XmlElement, before: XmlElement | undefined, i
     const named = [...(earlier ?? [])].filter(([, each]) => sameImageName(each, disk)).map(([name]) => name);
     const vacated = [...current].filter(([name, each]) => !disksByTarget(wanted).has(name) && usesImage(each, disk));
     const candidates = [
-      ...left.map((each) => each.target).filter((name) => current.has(name)),
+      ...left
+        .map((each) => each.target)
+        .filter((name) => current.has(name) && (name === target || mayBeSameDevice(disk, current.get(name)))),
       ...(earlier === undefined ? vacated.map(([name]) => name) : named),
     ];
     return candidates.includes(target) ? target : (candidates[0] ?? target);
@@ -124,6 +127,12 @@ export function keptImages(wanted: XmlElement, before: XmlElement | undefined, i
 }
 
 const specRemedy = "state the current source and format in env_spec, as `virsh dumpxml --inactive` shows them";
+
+/** `berth attach` gives each disk its own serial number, also one that a restore or a move has left. */
+function mayBeSameDevice(wanted: XmlElement, current: XmlElement | undefined): boolean {
+  const [stated, present] = [wanted, current].map((disk) => disk && childNamed(disk, "serial"));
+  return stated === undefined || (present !== undefined && textOf(stated) === textOf(present));
+}
 
 function usesImage(disk: XmlElement, image: XmlElement): boolean {
   return [disk, ...backingChain(disk)].some((each) => sameSource(image, each));

@@ -4,7 +4,7 @@ import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { berth } from "../../support/fleet/moving-fleet.ts";
 import { diskSite, diskXml, soon } from "./site.ts";
 
-const { fleet, on, run, sh, contentsOf } = diskSite(
+const { fleet, on, run, sh, write, contents, contentsOf } = diskSite(
   3,
   [
     { name: "db", devices: diskXml("db.qcow2") },
@@ -100,6 +100,8 @@ test("the base of a disk that another guest has left is neither merged into nor 
   const user = `the former disk ${nasPath}/left.qcow2 of mover uses`;
   await expect.poll(() => run("delete base --disks --dry-run"), soon).toContain(user);
   expect(await run("snapshot delete base one --yes", 6)).toContain(user);
+  await sh("touch images/base.raw");
+  expect(await run("delete base --disks --dry-run")).toContain(user);
   await sh("rm left.qcow2");
   await run("snapshot delete base one --yes");
 });
@@ -117,7 +119,29 @@ test("a running guest gets no snapshot while its link leads to another file than
   await run("set turned --shutdown-timeout 1s");
   await run("stop turned --yes");
   await editPolicy("s|turned.raw|first.raw|");
-  expect(await run("snapshot create turned one", 6)).toContain("policy moves the disk vda of turned");
+  for (const command of ["create turned two", "revert turned one --yes"])
+    expect(await run(`snapshot ${command}`, 6)).toContain(`vda of turned moves to ${nasPath}/first.raw`);
+});
+
+test("a rollback starts no guest on the original of a disk that policy has moved", async () => {
+  await sh("truncate -s 4M before.raw; chmod 666 before.raw");
+  await addPushed("mobile", "before.raw");
+  await run("set mobile --shutdown-timeout 1s");
+  await run("stop mobile --yes");
+  await run("start mobile");
+  await run("stop mobile --yes");
+  await sh("cp -p before.raw after.raw");
+  await editPolicy("s|before.raw|after.raw|");
+  await run("start mobile");
+  await write("mobile", 7);
+  await run("policy rollback --wait --yes");
+  await run("stop mobile --yes");
+  await run("start mobile --no-wait");
+  await expect.poll(() => run("explain mobile"), soon).toContain(`${nasPath}/before.raw is outdated`);
+  await sh("cp after.raw before.raw");
+  await run("retry mobile");
+  await on("h1").runs("mobile");
+  expect(await contents("mobile")).toBe("07 00");
 });
 
 test("a guest that is down is not brought up on another guest's disk", async () => {

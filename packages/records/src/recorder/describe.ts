@@ -23,6 +23,7 @@ import { extended, rememberedMax } from "../record-extension.ts";
 import { Refusal } from "../refusal.ts";
 import { isSameValue } from "../same-value.ts";
 import { describeShares } from "../shares.ts";
+import { movedDisks } from "../start/moved-disks.ts";
 import type { RecordedDisk, RecordedFirmware, StateRecord, StoredRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
 import { disksOf, uuidIn } from "../written-disks.ts";
@@ -148,6 +149,7 @@ export function* describe(
       { ...base, disks, firmware, ...addresses },
       {
         ...images?.change,
+        ...(images && { movedDisks: movedDisks(held, disks, inForce?.stated, isNewRun) }),
         sizes,
         shares,
         unopened,

@@ -94,12 +94,12 @@ export function* baseOfAnother(
   for (const { place, isNew } of places)
     for (const other of ports.records.formerlyBackedBy(place).filter(isOther)) {
       const overlay = yield* formerOverlayOn(ports, other, place);
-      if (overlay?.isUnknown === false)
+      if (overlay?.is === "intact")
         return {
           why: `its disk ${place} is the base of ${overlay.path}, a former disk of ${other.guest} that a write would corrupt`,
         };
       // Retired storage would otherwise block every start of a template.
-      if (overlay !== undefined && isNew) return { why: silentStorage(overlay.path), isUnknown: true };
+      if (overlay?.is === "away" && isNew) return { why: silentStorage(overlay.path), isUnknown: true };
     }
   return undefined;
 }

@@ -8,11 +8,14 @@ import { isUnmounted } from "./new-disks.ts";
 
 export interface FormerOverlay {
   readonly path: string;
-  /** Its storage is away, so it may have been deleted. */
-  readonly isUnknown: boolean;
+  /**
+   * `older`: the base has a later time, which a write to it causes, but also a copy. `away`: its storage is missing, so
+   * it may have been deleted.
+   */
+  readonly is: "intact" | "older" | "away";
 }
 
-/** Finds a former disk of the record's guest that still needs `base`. */
+/** Finds a former disk of the record's guest that rests on `base`. */
 export function* formerOverlayOn(
   ports: Pick<BasePorts, "self"> & Pick<DiskPorts, "inspectDisks">,
   record: StateRecord,
@@ -22,10 +25,12 @@ export function* formerOverlayOn(
   const [below, ...found] = yield* ports.inspectDisks([base, ...overlays].map(sourceAt));
   if (below?.stamp === undefined || (!below.shared && record.host !== versionHost(ports.self))) return undefined;
   const { modifiedMs } = below.stamp;
-  const intact = overlays.find((_, index) => (found[index]?.stamp?.modifiedMs ?? -1) >= modifiedMs);
-  const away = overlays.find((path, at) => found[at]?.status.is === "unknown" || isUnmounted(record, path, found[at]));
-  const path = intact ?? away;
-  return path === undefined ? undefined : { path, isUnknown: intact === undefined };
+  const states = overlays.flatMap((path, index): FormerOverlay[] => {
+    const { stamp, status } = found[index] ?? {};
+    if (stamp !== undefined) return [{ path, is: stamp.modifiedMs >= modifiedMs ? "intact" : "older" }];
+    return status?.is === "unknown" || isUnmounted(record, path, found[index]) ? [{ path, is: "away" }] : [];
+  });
+  return states.find(({ is }) => is === "intact") ?? states.find(({ is }) => is === "away") ?? states[0];
 }
 
 export function formerDisksOn({ extension }: StateRecord, base: string): readonly string[] {

@@ -36,6 +36,7 @@ import { type FormerOverlay, formerOverlayOn } from "./former-bases.ts";
 import { identityObstacle } from "./identity-check.ts";
 import { type LeftoverPorts, type Leftovers, leftoversOf } from "./leftovers.ts";
 import { type MetadataPorts, metadataObstacle } from "./metadata-check.ts";
+import { movedDiskObstacle } from "./moved-disks.ts";
 import { outdatedCopy } from "./outdated-copy.ts";
 import { outlivedDiskObstacle } from "./outlived-disks.ts";
 import { type ReceivedDisks, withFlatCopies, withReceivedDisks } from "./received-disks.ts";
@@ -523,7 +524,8 @@ export class StartCheck {
 
   *#copyObstacle(guest: GuestId, xml: string, tops?: readonly FoundDisk[]): Task<CopyObstacle | undefined> {
     const outlived = yield* outlivedDiskObstacle(this.#ports, this.#ports.records.get(guest), xml);
-    return outlived ?? (yield* copyObstacle(this.#ports, this.recordToStart(guest), xml, tops));
+    const outdated = outlived ?? (yield* movedDiskObstacle(this.#ports, this.recordOf(guest), xml));
+    return outdated ?? (yield* copyObstacle(this.#ports, this.recordToStart(guest), xml, tops));
   }
 
   /** The definition of a refused start, for as long as the next start would use it too. */

@@ -7,8 +7,9 @@ import { diskHost, openFiles, statPaths } from "@berth/storage";
 import { nextDefinition } from "../../guests/definitions/next-definition.ts";
 import { refusal, type TaskGuest } from "../shared/task-context.ts";
 
-export function requireCurrentSources(subject: TaskGuest): Promise<void> {
-  return subject.isActive ? requireOpenFiles(subject) : requireNextSources(subject);
+export async function requireCurrentSources(subject: TaskGuest): Promise<void> {
+  if (subject.isActive) await requireOpenFiles(subject);
+  await requireNextSources(subject);
 }
 
 async function requireOpenFiles({ guest, definition, disks }: TaskGuest): Promise<void> {
@@ -32,13 +33,13 @@ async function requireOpenFiles({ guest, definition, disks }: TaskGuest): Promis
     );
 }
 
-async function requireNextSources({ deps, guest, definition }: TaskGuest): Promise<void> {
+async function requireNextSources({ deps, guest, definition, isActive }: TaskGuest): Promise<void> {
   const next = writtenDisks((await nextDefinition(deps, guest)) ?? definition);
-  for (const { target, source } of writtenDisks(definition)) {
+  for (const { target, source, backing } of writtenDisks(definition)) {
     const place = next.find((disk) => disk.target === target)?.source.place ?? source.place;
-    if (place !== source.place)
-      throw refusal(
-        `policy moves the disk ${target} of ${guest} to ${place} at its next start; run \`berth start ${guestWord(guest)}\` first`,
-      );
+    // The definition of a running guest's next start may lack a snapshot.
+    if (place === source.place || (isActive && backing.includes(place))) continue;
+    const remedy = isActive ? "stop and start it first" : `run \`berth start ${guestWord(guest)}\` first`;
+    throw refusal(`the disk ${target} of ${guest} moves to ${place} at its next start; ${remedy}`);
   }
 }

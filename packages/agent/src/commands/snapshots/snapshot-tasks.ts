@@ -40,7 +40,6 @@ import { baseImage, deniedCommit, mergePorts } from "./merge-ports.ts";
 import { jobDirectory, SnapshotGuest } from "./snapshot-guest.ts";
 import { chainsOf, findSnapshot, listSnapshots, pathOf, SnapshotCheck } from "./snapshot-integrity.ts";
 import { externalPorts, internalPorts, revertPorts } from "./snapshot-ports.ts";
-import { requireCurrentSources } from "./snapshot-sources.ts";
 
 /** Only a run gives a guest the record that carries its snapshots to other hosts. */
 function limitsBeforeFirstRun({ deps: { home, policy }, guest }: TaskGuest): readonly string[] {
@@ -71,7 +70,6 @@ export async function createSnapshot(subject: TaskGuest, { name }: TaskOf<"creat
   if (existing.some((each) => each.name === name))
     throw refusal(`${guest} already has a snapshot ${name}; choose another name`);
   if (disks.length === 0) throw refusal(`${guest} has no writable disk`);
-  await requireCurrentSources(subject);
   const foreign = disks.find(({ file }) => file === undefined);
   if (foreign !== undefined)
     throw refusal(

@@ -20,6 +20,7 @@ import { nativeImagesOf, planNativeSnapshot, recoverNativeTask } from "./native-
 import { SnapshotGuest } from "./snapshot-guest.ts";
 import { externalIntent, mergeIntent, revertIntent } from "./snapshot-intents.ts";
 import { externalPorts, internalPorts, revertPorts } from "./snapshot-ports.ts";
+import { requireCurrentSources } from "./snapshot-sources.ts";
 import { createSnapshot, deleteSnapshot, requireWholeImages, revertSnapshot } from "./snapshot-tasks.ts";
 
 type SnapshotKind = "create-snapshot" | "delete-snapshot" | "revert-snapshot";
@@ -78,6 +79,7 @@ function snapshotPlanner<Task extends TaskOf<SnapshotKind>>(
       await using images = await openImages(deps, guest);
       const subject = await readTaskGuest(deps, guest, images, jobId);
       requireWholeImages(subject);
+      await requireCurrentSources(subject);
       const native = nativeImagesOf(subject);
       const planned = await (native ? planNativeSnapshot(subject, native, task) : planInImages(subject, task));
       // A revert of the memory replaces the guest's process too, if their hardware differs.

@@ -54,6 +54,7 @@ const extensionSchema: z.ZodType<RecordExtension & { readonly sizesOf?: string }
   detached: texts.exactOptional(),
   formerDisks: texts.exactOptional(),
   formerBases: z.record(text, texts).exactOptional(),
+  movedDisks: z.record(text, text).exactOptional(),
   switching: z
     .array(z.object({ target: text, from: text.exactOptional(), to: text.exactOptional(), isDone: flag }))
     .exactOptional(),

@@ -1,0 +1,33 @@
+import { expect, test } from "vitest";
+import type { RecordExtension } from "../../src/record-extension.ts";
+import { movedDisks } from "../../src/start/moved-disks.ts";
+import { disk } from "./fixtures.ts";
+import { definition, onDisk, present, startingHost } from "./starting-host.ts";
+
+const on = (place: string, extension: RecordExtension = {}) => onDisk({ disks: [disk(place)], extension });
+const moved = { movedDisks: { "/old": "/new" } };
+
+test.each<[string, ReturnType<typeof on>, string, string, boolean, object]>([
+  ["a move by policy", on("/old"), "/new", "/new", true, { "/old": "/new" }],
+  ["a block copy", on("/old"), "/new", "/old", false, {}],
+  ["a return that the home records", on("/new", moved), "/old", "/old", false, { "/old": "/new", "/new": "/old" }],
+  ["a run on the original", on("/new", moved), "/old", "/old", true, { "/new": "/old" }],
+  ["a return from a copy that never ran", on("/new", { ...moved, unopened: ["/new"] }), "/old", "/old", false, {}],
+])("the record notes which disks policy has moved: %s", (_, held, place, stated, isNewRun, expected) => {
+  expect(movedDisks(held, [disk(place)], definition(stated), isNewRun)).toEqual(expected);
+});
+
+test.each<[string, ReturnType<typeof on>, number, string[], boolean]>([
+  ["the original", on("/new", moved), 1, ["/old"], true],
+  ["the original, which its home has recorded", on("/old", { ...moved, unopened: ["/old"] }), 1, ["/old"], true],
+  ["the original of two moves", on("/new", { movedDisks: { "/old": "/gone", "/gone": "/new" } }), 1, ["/old"], true],
+  ["the copy, copied back", on("/new", moved), 2, ["/old"], false],
+  ["the original beside the copy", on("/new", moved), 1, ["/new", "/old"], false],
+  ["the original of a copy that never ran", on("/new", { ...moved, unopened: ["/new"] }), 1, ["/old"], false],
+])("a start is refused or not on %s", (_, record, originalMs, places, isRefused) => {
+  const { world, check, finish } = startingHost(record);
+  const file = (modifiedMs: number) => ({ ...present("a"), stamp: { bytes: 1, modifiedMs } });
+  world.files.set("/old", file(originalMs)).set("/new", file(2));
+  const { obstacle } = finish(check.checkChain("db1", definition(...places)));
+  expect(obstacle).toEqual(isRefused ? expect.stringContaining("has moved it to /new, which was written") : undefined);
+});
