@@ -80,6 +80,20 @@ test.each([
   );
 });
 
+test.each([
+  ["the same serial number is the present disk on another bus", "one", "tidy"],
+  ["its own serial number is attached in place of the detached one", "two", "old"],
+])("a left disk with %s", (_, serial, expected) => {
+  const numbered = (target: string, name: string, text: string) => {
+    const disk = withChild(diskDevice(target, `/srv/${name}.qcow2`, "qcow2"), newElement("serial", {}, [text]));
+    return newElement("domain", {}, [newElement("devices", {}, [disk])]);
+  };
+  const entry = newElement("berth-left:disk", { target: "vdb", source: "/srv/old.qcow2" });
+  const [before, wanted] = [numbered("vdb", "tidy", "one"), numbered("vdc", "old", serial)];
+  const current = withChild(before, newElement("metadata", {}, [newElement("berth-left:disks", {}, [entry])]));
+  expect(writeXml(keptImages(wanted, before, current).inPolicy(wanted))).toContain(`/srv/${expected}.qcow2`);
+});
+
 test("a disk that the first policy puts on another bus does not also keep its old target", () => {
   const { withoutRetargeted } = keptImages(withDisks({ sda: "db" }), undefined, withDisks({ vda: "db", vdb: "extra" }));
   expect([...disksByTarget(withoutRetargeted(withDisks({ vda: "db", vdb: "extra" }))).keys()]).toEqual(["vdb"]);
