@@ -108,7 +108,7 @@ export interface RecordExtension {
   readonly formerDisks?: readonly string[];
   /** The backing images that each of those disks had when the guest left it. */
   readonly formerBases?: Readonly<Record<string, readonly string[]>>;
-  /** For each disk that policy has moved, the path to which it has. An entry ends when the guest runs on the old one. */
+  /** The new path of each disk that policy has moved, by its old one. A run on the old path ends the entry. */
   readonly movedDisks?: Readonly<Record<string, string>>;
   /** The block jobs that can switch a shared disk to another image, other than those of Berth's own jobs. */
   readonly switching?: readonly DiskSwitch[];

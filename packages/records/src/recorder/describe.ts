@@ -165,8 +165,8 @@ export function* describe(
 
 /**
  * A disk that cannot be inspected keeps its previous fingerprint. So does a shared disk that the guest has open while
- * its share is unmounted or hidden, or its link is pointed elsewhere:
- * the file that has appeared at its path is not the one that the guest writes.
+ * its share is unmounted or hidden, or its link is pointed elsewhere: the file that has appeared at its path is not the
+ * one that the guest writes.
  */
 function identifyInRun(held: StoredRecord | undefined, isSameRun: boolean): Identify {
   return (place, found) => {
