@@ -7,6 +7,7 @@ import type { RecordedDisk, StateRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
 import { disksOf, isNewDisk } from "../written-disks.ts";
 import type { CopyObstacle } from "./copy-check.ts";
+import { isUnmounted } from "./new-disks.ts";
 
 /** @param stated the policy text that is in force in the definition with these disks */
 export function movedDisks(
@@ -30,7 +31,7 @@ export function movedDisks(
   return Object.fromEntries([...moves].filter(([from]) => !isNewRun || !has(from)).slice(-rememberedMax));
 }
 
-/** Objects if the start would return to an original although the guest has written to its copy since. */
+/** Objects if the start would return to an original although the guest may have written to its copy since. */
 export function* movedDiskObstacle(
   ports: Pick<DiskPorts, "inspectDisks">,
   record: StateRecord | undefined,
@@ -52,8 +53,14 @@ export function* movedDiskObstacle(
     const [original, ...found] = yield* ports.inspectDisks([place, ...copies].map(sourceAt));
     const originalMs = original?.stamp?.modifiedMs ?? Number.POSITIVE_INFINITY;
     const newer = copies.findLast((_, index) => (found[index]?.stamp?.modifiedMs ?? -1) > originalMs);
-    if (newer === undefined) continue;
-    const why = `its disk ${place} is outdated: policy has moved it to ${newer}, which was written later; name that one in the policy, or copy it back`;
+    const away = copies.findLast(
+      (path, at) => found[at]?.status.is === "unknown" || isUnmounted(record, path, found[at]),
+    );
+    if (newer === undefined && away === undefined) continue;
+    const why =
+      newer === undefined
+        ? `its disk ${place} may be outdated: policy has moved it to ${away}, whose storage is missing; bring that storage back`
+        : `its disk ${place} is outdated: policy has moved it to ${newer}, which was written later; name that one in the policy, or copy it back`;
     return { why, source: place, isUnknown: false };
   }
   return undefined;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { RecordExtension } from "../../src/record-extension.ts";
 import { movedDisks } from "../../src/start/moved-disks.ts";
 import { disk } from "./fixtures.ts";
-import { definition, onDisk, present, startingHost } from "./starting-host.ts";
+import { definition, missing, onDisk, present, silent, startingHost } from "./starting-host.ts";
 
 const on = (place: string, extension: RecordExtension = {}) => onDisk({ disks: [disk(place)], extension });
 const moved = { movedDisks: { "/old": "/new" } };
@@ -30,4 +30,15 @@ test.each<[string, ReturnType<typeof on>, number, string[], boolean]>([
   world.files.set("/old", file(originalMs)).set("/new", file(2));
   const { obstacle } = finish(check.checkChain("db1", definition(...places)));
   expect(obstacle).toEqual(isRefused ? expect.stringContaining("has moved it to /new, which was written") : undefined);
+});
+
+test.each([
+  ["does not respond", silent, true],
+  ["is missing from an empty mount point", { ...missing, mount: "/" }, true],
+  ["was deleted", { ...missing, mount: "/nas" }, false],
+])("a start on the original is refused or not if the copy %s", (_, copy, isRefused) => {
+  const { world, check, finish } = startingHost(on("/new", { ...moved, mounts: { "/new": "/nas" } }));
+  world.files.set("/old", { ...present("a"), stamp: { bytes: 1, modifiedMs: 1 } }).set("/new", copy);
+  const { obstacle } = finish(check.checkChain("db1", definition("/old")));
+  expect(obstacle).toEqual(isRefused ? expect.stringContaining("/old may be outdated") : undefined);
 });
