@@ -76,7 +76,7 @@ export interface HoldReply extends WithStops {
   readonly voter: VoterId;
   readonly attempt: number;
   readonly granted: boolean;
-  /** The voter is in quarantine, and may be refusing the lease of a host that has rebooted. */
+  /** The voter refuses the lease of a host that has rebooted, or may do so because it is in quarantine. */
   readonly withholdsLeases?: true;
   readonly orders: readonly HoldOrder[];
 }

@@ -6,6 +6,8 @@ export const shutdownRules = Object.freeze({
   coversOthers: (hasDependents: boolean): boolean => hasDependents,
   /** A voter that has just booted does not yet keep the quorum for hosts that have booted too, such as its own. */
   reliesOnVoter: (withholdsLeases: boolean): boolean => !withholdsLeases,
+  /** The former lease of a rebooted host can end later at one voter, which until then is no part of its quorum. */
+  reportsWaitingHost: (isHostWaiting: boolean): boolean => isHostWaiting,
   /** The long leases delay failover, so they end once the quorum is back. */
   endsCover: (isQuorumBack: boolean): boolean => isQuorumBack,
   /** The first lease after a boot shows that the quorum is back, unless one of its voters is about to leave. */

@@ -30,8 +30,15 @@ export function onHold(
   return true;
 }
 
-/** A voter in quarantine admits no new incarnation, so a host that has no lease here yet may get none until it ends. */
-export function withholdsLeases({ state, rules }: VoterDependencies, now: Now): boolean {
+/**
+ * A host that has rebooted gets no lease here until its former one has expired. A voter in quarantine admits no new
+ * incarnation at all, so any host that has no lease here yet may get none until the quarantine ends.
+ */
+export function withholdsLeases({ state, rules }: VoterDependencies, { profile }: Configuration, now: Now): boolean {
+  const isWaiting = ([host, inc]: [HostId, number]) =>
+    inc > (state.hosts.get(host)?.inc ?? 0) &&
+    now.bootMs < (state.lastRenewalAt.get(host)?.bootMs ?? Number.NEGATIVE_INFINITY) + profile.fenceMs;
+  if (rules.shutdown.reportsWaitingHost([...state.waiting].some(isWaiting))) return true;
   if (rules.voterPassed(state.quarantineUntil, now)) return false;
   return [...state.hosts.keys()].some((host) => !state.leases.has(host));
 }

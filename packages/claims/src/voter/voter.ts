@@ -150,7 +150,7 @@ export class Voter {
         const granted = onHold(this.#deps, config, from, request, now);
         const orders = [...state.holds.list(now), ...state.holds.endsOf(request.orders)];
         const stops = state.holds.stops.forReply(request.stops, now);
-        const caveat = withholdsLeases(this.#deps, now) && { withholdsLeases: true as const };
+        const caveat = withholdsLeases(this.#deps, config, now) && { withholdsLeases: true as const };
         return { ...header, kind: "hold-reply", attempt: request.attempt, granted, orders, ...stops, ...caveat };
       }
       case "prepare":

@@ -25,6 +25,12 @@ export const siteMutants: readonly Mutant[] = [
     "power-off-after-a-reboot",
     "restart-after-a-reboot",
   ),
+  siteMutant(
+    "waiting-host-is-not-reported",
+    "a voter leaves the quorum to one that does not admit a rebooted host yet",
+    { reportsWaitingHost: () => false },
+    "power-off-while-a-voter-makes-a-host-wait",
+  ),
   scenarioMutant(
     "old-claim-outranks-a-running-copy",
     "a host that boots with a gossip claim starts a second copy",

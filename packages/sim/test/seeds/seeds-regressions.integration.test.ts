@@ -184,6 +184,7 @@ test.each([
   [328126074, "the oracle expected a voter that was powering off to know of a host that had booted in the same second"],
   [328127855, "an unconfirmed stop of a deleted guest surfaced at its successor's first claim"],
   [121485949, "a repeated ballot raised the serial of an unconfirmed stop, which then outlasted its guest's deletion"],
+  [378597287, "a voter left the quorum to another that still made a rebooted host wait for its former lease"],
   [537785506, "the oracle took a domain that an operator had just restored for the memory of the deleted guest"],
 ])("the guarantees hold for seed %i with the options of a release (regression: %s)", (seed) => {
   expectNoViolation(seed, { mixed: true, offlineChanges: true, names: true, site: true });
