@@ -12,7 +12,9 @@ import { type ChainPorts, overlaysOf, silentStorage } from "./chain-check.ts";
 import { type CopyPorts, copyObstacle } from "./copy-check.ts";
 import { aliasesOf } from "./new-disks.ts";
 
-type Ports = ChainPorts & CopyPorts & DependentPorts & { readonly records: Pick<RecordStore, "guests"> };
+export type AddedDiskPorts = ChainPorts &
+  CopyPorts &
+  DependentPorts & { readonly records: Pick<RecordStore, "guests"> };
 
 export interface AddedDiskObstacle {
   readonly why: string;
@@ -24,7 +26,7 @@ export interface AddedDiskObstacle {
  * @param starting the disks of a start. Without them, the guest runs with its recorded disks, and can wait for these.
  */
 export function* addedDiskObstacle(
-  ports: Ports,
+  ports: AddedDiskPorts,
   guest: GuestId,
   xml: string,
   starting?: readonly string[],
@@ -58,7 +60,12 @@ export function* addedDiskObstacle(
 }
 
 /** Says why a command must not use the disks of a guest that is off: they are not all its own, or others rest on them. */
-export function* foreignDisk(ports: Ports, guest: GuestId, xml: string, writes: boolean): Task<string | undefined> {
+export function* foreignDisk(
+  ports: AddedDiskPorts,
+  guest: GuestId,
+  xml: string,
+  writes: boolean,
+): Task<string | undefined> {
   const record = meantRecord(ports, guest);
   const withheld = record && (yield* withheldDisk(ports, record, xml));
   if (withheld !== undefined) return `${withheld.why}; ${withheld.remedy}`;
@@ -72,7 +79,7 @@ export function* foreignDisk(ports: Ports, guest: GuestId, xml: string, writes: 
  * @param defined the disks of `xml`
  */
 export function* withheldDisk(
-  ports: Ports,
+  ports: AddedDiskPorts,
   record: StateRecord,
   xml: string,
   defined = disksOf(xml),
@@ -92,7 +99,11 @@ export function* withheldDisk(
 }
 
 /** The writer's lock would keep the overlay from being opened, or the overlay would keep a stopped writer off. */
-function* writtenBase(ports: Ports, overlay: string, chain: readonly string[]): Task<AddedDiskObstacle | undefined> {
+function* writtenBase(
+  ports: AddedDiskPorts,
+  overlay: string,
+  chain: readonly string[],
+): Task<AddedDiskObstacle | undefined> {
   for (const base of chain) {
     const paths = yield* aliasesOf(ports, undefined, base);
     if ("unreadable" in paths) return { why: silentStorage(paths.unreadable), isUnknown: true };

@@ -10,37 +10,34 @@ import {
   switchBarrierSuffix,
   versionHost,
 } from "@berth/claims";
-import type { Identified, WrittenDisk } from "@berth/domain-xml";
+import type { Identified } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
-import { type FoundDisk, sourceAt } from "../disks.ts";
 import { guestsNamed, guestsOfUuid, type KnownGuest } from "../identity/known-guests.ts";
 import { formerGuests, type Meaning, meaningOf, meantRecord } from "../identity/promise-meaning.ts";
 import { hasRequiredRecord } from "../identity/required-record.ts";
-import { isRewritten } from "../image-sizes.ts";
 import type { BasePorts, DiskPorts } from "../ports.ts";
 import { Refusal } from "../refusal.ts";
 import { type ShareObstacle, shareObstacle } from "../shares.ts";
 import type { StateRecord, StoredRecord } from "../state-record.ts";
 import { storageOf } from "../state-record.ts";
-import { all, attempt, type Task, unwrap } from "../task.ts";
+import { attempt, type Task, unwrap } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
-import { type AddedDiskObstacle, addedDiskObstacle, foreignDisk, withheldDisk } from "./added-disks.ts";
-import { type BaseObstacle, baseObstacles, withUnrecordedChains } from "./base-check.ts";
+import { type AddedDiskObstacle, addedDiskObstacle, withheldDisk } from "./added-disks.ts";
+import type { BaseObstacle } from "./base-check.ts";
 import { baseOfAnother, type DependentPorts, isFormerDiskOfAnother } from "./base-of-another.ts";
 import { type ChainPorts, checkChain, isAboveRecord, isBarrier, type Overlay } from "./chain-check.ts";
-import { type CopyObstacle, copyObstacle } from "./copy-check.ts";
 import { dataFault, dataObstacle, type StartFacts } from "./data-check.ts";
 import { type DiskMoves, diskMoves } from "./disk-moves.ts";
-import { type DiskUse, diskUses } from "./disk-uses.ts";
+import { commandObstacle, type DiskUse } from "./disk-uses.ts";
 import { type FormerOverlay, formerOverlayOn } from "./former-bases.ts";
 import { identityObstacle } from "./identity-check.ts";
+import { imageObstacle, recordToStart } from "./image-check.ts";
 import { type LeftoverPorts, type Leftovers, leftoversOf } from "./leftovers.ts";
 import { type MetadataPorts, metadataObstacle } from "./metadata-check.ts";
-import { movedDiskObstacle } from "./moved-disks.ts";
 import { outdatedCopy } from "./outdated-copy.ts";
-import { outlivedDiskObstacle } from "./outlived-disks.ts";
-import { type ReceivedDisks, withFlatCopies, withReceivedDisks } from "./received-disks.ts";
+import { withFlatCopies } from "./received-disks.ts";
 import { awaitHome, awaitRecords, type WaitPorts } from "./record-waits.ts";
+import { type FactPorts, gatherFacts, receivedFor, type Subject } from "./start-facts.ts";
 import { isInForce, switchObstacle } from "./switch-check.ts";
 
 export interface StartCheckPorts
@@ -48,7 +45,8 @@ export interface StartCheckPorts
     MetadataPorts,
     Pick<BasePorts, "guest">,
     ChainPorts,
-    Pick<DiskPorts, "inspectFirmware" | "imageDigest" | "readImage">,
+    FactPorts,
+    Pick<DiskPorts, "readImage">,
     LeftoverPorts {
   readonly records: WaitPorts["records"] &
     ChainPorts["records"] &
@@ -61,7 +59,6 @@ export interface StartCheckPorts
   /** The definition that policy states for the guest, if any. */
   statedXml(guest: GuestId): string | undefined;
   isDisposable(guest: GuestId): boolean;
-  receivedDisks(guest: GuestId): ReceivedDisks | undefined;
 
   /** Absent where no dead-man can see a guest's disks. */
   readonly barriers?: {
@@ -115,8 +112,6 @@ interface RefusedDefinition {
   readonly untilMs: number;
 }
 
-type Subject = Pick<StartFacts, "record" | "moves">;
-
 /** Lifetime of an unused permission, since the circumstances for which it was given may change. */
 const acceptanceMs = 10 * 60_000;
 /** For this long after a refused start, the readiness check also reads directories for overlays, or images' tables. */
@@ -132,7 +127,6 @@ export class StartCheck {
   readonly #refused = new Map<GuestId, RefusedDefinition>();
   /** The starts, by their `acquire`, that may have activated disks themselves. */
   readonly #begun = new WeakSet<Acquire>();
-  readonly #disks = new WeakMap<StateRecord, readonly WrittenDisk[]>();
 
   constructor(ports: StartCheckPorts) {
     this.#ports = ports;
@@ -202,7 +196,9 @@ export class StartCheck {
 
   /** Checks the backing images for a live migration, or those of an earlier record to which the guest is to return. */
   *baseObstacles(guest: GuestId, record = this.recordOf(guest)): Task<readonly BaseObstacle[]> {
-    return record?.extension?.bases === undefined ? [] : ((yield* this.#gather([{ record }]))[0]?.bases ?? []);
+    return record?.extension?.bases === undefined
+      ? []
+      : ((yield* gatherFacts(this.#ports, [{ record }]))[0]?.bases ?? []);
   }
 
   /** Checks the guest's shared directories for the readiness check and for live migrations. */
@@ -285,9 +281,13 @@ export class StartCheck {
   /** Returns the guests' data obstacles for the readiness check. Costs one child process per mount. */
   *dataObstacles(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, DataObstacle>> {
     const records = guests.flatMap((guest) => (this.waiver(guest) === undefined && this.recordOf(guest)) || []);
-    const recorded = yield* this.#gather(records.map((record) => ({ record })));
+    const recorded = yield* gatherFacts(
+      this.#ports,
+      records.map((record) => ({ record })),
+    );
     const blocked = recorded.filter((facts) => dataObstacle({ ...facts, isForecast: true }) !== undefined);
-    const moved = yield* this.#gather(
+    const moved = yield* gatherFacts(
+      this.#ports,
       blocked.flatMap(({ record }) => {
         const moves = this.#movesOf(record, record.xml);
         return moves === undefined ? [] : [{ record, moves }];
@@ -329,7 +329,7 @@ export class StartCheck {
     const suspects = new Map(rewritten.map(({ record, moves }) => [record.guest, moves?.xml ?? record.xml]));
     for (const guest of guests) {
       const xml = obstacles.has(guest) ? undefined : (this.#refusedXml(guest) ?? suspects.get(guest));
-      const obstacle = xml === undefined ? undefined : yield* this.#copyObstacle(guest, xml);
+      const obstacle = xml === undefined ? undefined : yield* imageObstacle(this.#ports, guest, xml);
       if (obstacle === undefined) continue;
       // No host tries a start then, so no refusal would name the remedy for a disk that was shrunk on purpose.
       const remedy = obstacle.isUnknown ? "" : `, or run \`berth accept-data ${guestWord(guest)}\``;
@@ -415,20 +415,11 @@ export class StartCheck {
   /** Returns `xml` without the backing images of disks that a migration has copied here since the last record. */
   flattened(guest: GuestId, xml: string): string {
     const record = this.recordOf(guest);
-    return record === undefined ? xml : withFlatCopies(xml, record, this.#receivedFor(record));
+    return record === undefined ? xml : withFlatCopies(xml, record, receivedFor(this.#ports, record));
   }
 
-  /** The guest's record as a start here would use it, with the copies that a migration has brought since. */
   recordToStart(guest: GuestId): StoredRecord | undefined {
-    const record = this.recordOf(guest);
-    const received = record && this.#receivedFor(record);
-    if (record === undefined || received === undefined) return record;
-    const expected = withReceivedDisks(record, received);
-    return expected === record ? record : { ...expected, xml: withFlatCopies(record.xml, record, received) };
-  }
-
-  #receivedFor({ guest, disks }: StateRecord): ReceivedDisks | undefined {
-    return disks.some(({ shared }) => !shared) ? this.#ports.receivedDisks(guest) : undefined;
+    return recordToStart(this.#ports, guest);
   }
 
   /**
@@ -439,7 +430,7 @@ export class StartCheck {
     const [ports, record] = [this.#ports, this.recordOf(guest)];
     const { inspected, ...verdict } = yield* checkChain(ports, guest, record, xml, passed);
     if (verdict.overlays?.some(isBarrier)) return verdict;
-    const incomplete = inspected && (yield* this.#copyObstacle(guest, xml, inspected));
+    const incomplete = inspected && (yield* imageObstacle(this.#ports, guest, xml, inspected));
     // The harm comes first, or an operator who accepts the guest's own obstacle would never hear of it.
     const harm = yield* baseOfAnother(ports, guest, xml, { inspected });
     const obstacle = harm?.why ?? verdict.obstacle ?? incomplete?.why;
@@ -471,24 +462,8 @@ export class StartCheck {
     return formerOverlayOn(this.#ports, record, base);
   }
 
-  /**
-   * Says why a command must not use the disks of a guest that is off. Its result would pass the checks of a start, so a
-   * copy, a snapshot or a growth would turn data that a start refuses into the guest's state.
-   *
-   * @param xml the definition of the next start
-   */
-  *commandObstacle(guest: GuestId, xml: string, use: DiskUse): Task<string | undefined> {
-    const ports = this.#ports;
-    const { checksOverlays, mayBeIncomplete, writes } = diskUses[use];
-    const foreign = yield* foreignDisk(ports, guest, xml, writes);
-    if (foreign !== undefined || this.waiver(guest) !== undefined) return foreign;
-    const record = this.recordOf(guest);
-    const [facts] = record === undefined ? [] : yield* this.#gather([{ record }]);
-    return (
-      (facts && dataObstacle({ ...facts, starting: disksOf(xml), isForecast: true })) ??
-      (checksOverlays ? (yield* checkChain(ports, guest, record, xml)).obstacle : undefined) ??
-      (mayBeIncomplete ? undefined : yield* this.incompleteCopy(guest, xml))
-    );
+  commandObstacle(guest: GuestId, xml: string, use: DiskUse): Task<string | undefined> {
+    return commandObstacle(this.#ports, guest, xml, use, this.waiver(guest) !== undefined);
   }
 
   /**
@@ -514,18 +489,6 @@ export class StartCheck {
       else if (barriers !== undefined && guest(record.guest)?.owned === true) yield* barriers.remove(image);
     }
     return switchObstacle(self, record, found, disksOf(xml));
-  }
-
-  /** Says which image of a guest that is off is an incomplete copy, unless an operator has accepted its data. */
-  *incompleteCopy(guest: GuestId, xml: string): Task<string | undefined> {
-    const obstacle = this.waiver(guest) === undefined ? yield* this.#copyObstacle(guest, xml) : undefined;
-    return obstacle?.isUnknown === false ? obstacle.why : undefined;
-  }
-
-  *#copyObstacle(guest: GuestId, xml: string, tops?: readonly FoundDisk[]): Task<CopyObstacle | undefined> {
-    const outlived = yield* outlivedDiskObstacle(this.#ports, this.#ports.records.get(guest), xml);
-    const outdated = outlived ?? (yield* movedDiskObstacle(this.#ports, this.recordOf(guest), xml));
-    return outdated ?? (yield* copyObstacle(this.#ports, this.recordToStart(guest), xml, tops));
   }
 
   /** The definition of a refused start, for as long as the next start would use it too. */
@@ -581,51 +544,7 @@ export class StartCheck {
       // With a waiver, the guest may start from other disks than the recorded ones.
       if (this.waiver(subject.record.guest) === undefined) throw error;
     }
-    const [facts] = (yield* this.#gather([subject])) as [StartFacts];
+    const [facts] = (yield* gatherFacts(this.#ports, [subject])) as [StartFacts];
     return xml === subject.record.xml ? facts : { ...facts, starting: disksOf(xml) };
-  }
-
-  *#gather(subjects: readonly Subject[]): Task<StartFacts[]> {
-    if (subjects.every(({ record }) => record.disks.length + record.firmware.length === 0))
-      return subjects.map(({ record }) => ({ record, starting: [], disks: [], firmware: [] }));
-    const expected = subjects.map(({ record, moves }) => ({
-      held: record,
-      record: withReceivedDisks(record, this.#receivedFor(record)),
-      moves,
-    }));
-    const sources = expected.flatMap(({ record, moves }) => [
-      ...record.disks.map(({ source }) => moves?.sources.get(source.place) ?? source),
-      ...(record.extension?.bases ?? []).map(({ path }) => sourceAt(path)),
-    ]);
-    const places = subjects.flatMap(({ record }) => record.firmware);
-    const [[...disks], [...firmware]] = yield* all([
-      this.#ports.inspectDisks(sources),
-      this.#ports.inspectFirmware(places),
-    ]);
-    const facts: StartFacts[] = [];
-    for (const { held, record, moves } of expected) {
-      const starting = this.#disks.get(record) ?? disksOf(record.xml);
-      this.#disks.set(record, starting);
-      // A record that only marks a replica before a start has this host's name, but describes another host's disks.
-      const isOwn = record.host === versionHost(this.#ports.self) && (record.applied || record.replicas === undefined);
-      const { bases = [], sizes } = record.extension ?? {};
-      const [tops, below] = [disks.splice(0, record.disks.length), disks.splice(0, bases.length)];
-      const isRewrittenAt = (place: string, { stamp }: FoundDisk) =>
-        sizes?.[place] !== undefined && stamp !== undefined && isRewritten(sizes[place], stamp);
-      facts.push({
-        record: held,
-        expected: record.disks,
-        starting: isOwn ? starting : yield* withUnrecordedChains(this.#ports, record, starting),
-        moves,
-        isOwn,
-        disks: tops,
-        bases: yield* baseObstacles(this.#ports, record, below, isOwn),
-        hasRewrittenImage:
-          record.disks.some(({ source }, index) => isRewrittenAt(source.place, tops[index] as FoundDisk)) ||
-          bases.some(({ path }, index) => isRewrittenAt(path, below[index] as FoundDisk)),
-        firmware: firmware.splice(0, record.firmware.length),
-      });
-    }
-    return facts;
   }
 }

@@ -192,7 +192,7 @@ test("accepted data starts on an incomplete disk, with a warning", () => {
 
 test("a job learns of an incomplete copy, but not of one that is accepted or cannot be checked", () => {
   const { world, check, finish } = host("qcow2", stopped, file(20), short);
-  const why = () => finish(check.incompleteCopy("db1", domain("qcow2")));
+  const why = () => finish(check.commandObstacle("db1", domain("qcow2"), "copy"));
   expect(why()).toContain("its disk /vm/db is incomplete");
   world.images.set("/vm/db", { is: "unknown", why: "/vm does not respond" });
   expect(why()).toBeUndefined();

@@ -48,5 +48,5 @@ test.each([
   world.files.set("/vm/other", file(5)).set("/vm/db", here);
   const { obstacle } = finish(check.checkChain("db1", definition("/vm/other", "/vm/db")));
   expect(obstacle).toEqual(isRefused ? expect.stringContaining("its disk /vm/db is outdated") : undefined);
-  if (isRefused) expect(finish(check.incompleteCopy("db1", definition("/vm/db")))).toBe(obstacle);
+  if (isRefused) expect(finish(check.commandObstacle("db1", definition("/vm/db"), "copy"))).toBe(obstacle);
 });
