@@ -62,6 +62,7 @@ export {
   classifyProbed,
   type InspectedDisk,
   inspectDisks,
+  isSameEntry,
   mountPointOf,
   newerOverlays,
   type PathStatus,

@@ -1,7 +1,8 @@
 /** Inspects the disk paths that a guest definition names. No function here blocks on guest storage or throws. */
 
+import { randomUUID } from "node:crypto";
 import { constants } from "node:fs";
-import { basename, dirname, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import type { DiskFingerprint, FoundDisk } from "@berth/records/disks";
 import { Batches } from "@berth/runtime/process/batches";
 import type { DiskSource } from "./backend.ts";
@@ -237,6 +238,20 @@ function fingerprint(
 export async function realPath(path: string, host: DiskHost): Promise<string | undefined> {
   const output = await runProbe(mountPointOf(path, host), ["realpath", "-ez", "--", path]);
   return output?.stdout.toString().slice(0, -1) || undefined;
+}
+
+/**
+ * Whether two paths on different mounts are the same entry of the same directory. A clone of a file system has the same
+ * inode numbers and times, so only a file that is created beside one path and appears beside the other can show that.
+ */
+export async function isSameEntry(one: string, other: string, host: DiskHost): Promise<boolean> {
+  const [here, there] = await Promise.all([realPath(one, host), realPath(other, host)]);
+  if (here === undefined || there === undefined || basename(here) !== basename(there)) return false;
+  const name = `.berth-probe-${randomUUID()}`;
+  const script = 'set -C; : > "$1" || exit; [ -e "$2" ] && echo same; rm -f -- "$1"';
+  const paths = [here, there].map((path) => join(dirname(path), name));
+  const output = await runProbe(mountPointOf(here, host), ["sh", "-c", script, probeName, ...paths]);
+  return output !== undefined && output.stdout.length > 0;
 }
 
 /** qcow2 stores the backing file's name in the first cluster, directly after the header extensions. */

@@ -1,5 +1,14 @@
 import { execFileSync } from "node:child_process";
-import { copyFileSync, linkSync, renameSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  linkSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
@@ -9,6 +18,7 @@ import {
   type InspectedDisk,
   inspectDisks,
   isSameDisk,
+  isSameEntry,
   newerOverlays,
   realPath,
   statPaths,
@@ -114,4 +124,16 @@ it("passes a probe's words and output unchanged, and takes no failed start or si
     stdout: Buffer.alloc(0),
     stderr: "why\n",
   });
+});
+
+it("tells a second path to a directory entry from a file of the same name and inode elsewhere, and leaves nothing", async () => {
+  for (const name of ["one", "two"]) mkdirSync(at(name));
+  writeFileSync(at("one/disk"), "");
+  writeFileSync(at("one/beside"), "");
+  linkSync(at("one/disk"), at("two/disk"));
+  symlinkSync(at("one"), at("again"));
+  const others = ["again/disk", "two/disk", "again/beside", "again/gone"];
+  const results = await Promise.all(others.map((name) => isSameEntry(at("one/disk"), at(name), diskHost())));
+  expect(results).toEqual([true, false, false, false]);
+  expect(readdirSync(at("one")).toSorted()).toEqual(["beside", "disk"]);
 });

@@ -62,6 +62,17 @@ test("a guest stays off while its link points to another guest's disk", async ()
   await expect.poll(running, soon).toContain("linked");
 });
 
+test("a guest stays off if its disk is another's through a second mount of the share", async () => {
+  await on("h2").sh(`mkdir /run/again; bindfs -o attr_timeout=0,entry_timeout=0 ${nasPath} /run/again`);
+  const devices = diskXml("db.raw").replace(nasPath, "/run/again");
+  const { promises } = fleet();
+  fleet().setPolicy([...promises, { ...site("again", "h2"), devices }]);
+  await expect.poll(() => on("h2").run("explain again"), soon).toContain(`is the same image as ${nasPath}/db.raw`);
+  expect(await running()).not.toContain("again");
+  expect(await sh("ls -A")).not.toContain("berth-probe");
+  fleet().setPolicy(promises);
+});
+
 test("a base is not attached if its overlay names it by a link", async () => {
   await sh("ln -s base.raw named.raw; touch -d '1 hour ago' base.raw");
   await sh("qemu-img create -f qcow2 -F raw -b named.raw top.qcow2");

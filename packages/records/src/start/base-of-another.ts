@@ -42,7 +42,7 @@ export function* baseOfAnother(
 ): Task<Harm | undefined> {
   const [own, disks] = [meantRecord(ports, guest), disksOf(xml)];
   const present = beside ?? disks.map(({ source }) => source.place);
-  const places: { readonly place: string; readonly isNew: boolean }[] = [];
+  const places: { readonly place: string; readonly isNew: boolean; readonly writtenMs: number | undefined }[] = [];
   const mayHaveChanged = ports.realPath !== undefined && disks.some(({ source }) => !isNewDisk(own, source.place));
   const here = inspected ?? (mayHaveChanged ? yield* ports.inspectDisks(disks.map(({ source }) => source)) : []);
   for (const [index, { target, source }] of disks.entries()) {
@@ -53,7 +53,8 @@ export function* baseOfAnother(
     const mayHaveAlias = inode !== undefined && ports.records.pathsWithInode(inode).some((path) => path !== place);
     const aliases = isNew || mayHaveAlias ? yield* aliasesOf(ports, undefined, place) : [place];
     if ("unreadable" in aliases) return { why: silentStorage(aliases.unreadable), isUnknown: true };
-    places.push(...aliases.map((path) => ({ place: path, isNew })));
+    const writtenMs = isNew ? Number.NEGATIVE_INFINITY : own?.extension?.sizes?.[place]?.stoppedMs;
+    places.push(...aliases.map((path) => ({ place: path, isNew, writtenMs })));
     // Later claims of a disk on a share know only its path, so all its guests must use the same one.
     for (const path of aliases.filter((each) => each !== place)) {
       const users = otherUsers(ports, guest, path);
@@ -91,9 +92,9 @@ export function* baseOfAnother(
       const remedy = "use a clone of it instead, or first delete that guest with its disks";
       return overlays.some((each) => !isNewDisk(other, each.source.place)) ? { why, remedy } : { why };
     }
-  for (const { place, isNew } of places)
+  for (const { place, isNew, writtenMs } of places)
     for (const other of ports.records.formerlyBackedBy(place).filter(isOther)) {
-      const overlay = yield* formerOverlayOn(ports, other, place);
+      const overlay = yield* formerOverlayOn(ports, other, place, writtenMs);
       if (overlay?.is === "intact")
         return {
           why: `its disk ${place} is the base of ${overlay.path}, a former disk of ${other.guest} that a write would corrupt`,

@@ -9,22 +9,26 @@ import { isUnmounted } from "./new-disks.ts";
 export interface FormerOverlay {
   readonly path: string;
   /**
-   * `older`: the base has a later time, which a write to it causes, but also a copy. `away`: its storage is missing, so
-   * it may have been deleted.
+   * `older`: the base may have been written since. `away`: its storage is missing, so it may have been deleted.
    */
   readonly is: "intact" | "older" | "away";
 }
 
-/** Finds a former disk of the record's guest that rests on `base`. */
+/**
+ * Finds a former disk of the record's guest that rests on `base`.
+ * @param writtenMs the file time of the last write to the base that a run is known to have made. A later time may come
+ * from `touch` or a copy, which leave the overlay intact.
+ */
 export function* formerOverlayOn(
   ports: Pick<BasePorts, "self"> & Pick<DiskPorts, "inspectDisks">,
   record: StateRecord,
   base: string,
+  writtenMs = Number.POSITIVE_INFINITY,
 ): Task<FormerOverlay | undefined> {
   const overlays = formerDisksOn(record, base);
   const [below, ...found] = yield* ports.inspectDisks([base, ...overlays].map(sourceAt));
   if (below?.stamp === undefined || (!below.shared && record.host !== versionHost(ports.self))) return undefined;
-  const { modifiedMs } = below.stamp;
+  const modifiedMs = Math.min(below.stamp.modifiedMs, writtenMs);
   const states = overlays.flatMap((path, index): FormerOverlay[] => {
     const { stamp, status } = found[index] ?? {};
     if (stamp !== undefined) return [{ path, is: stamp.modifiedMs >= modifiedMs ? "intact" : "older" }];

@@ -1,10 +1,10 @@
 /** After policy has moved a disk to a copy, every earlier policy names the original, which lacks the later writes. */
 import { leftDisks, parseXml } from "@berth/domain-xml";
-import { sourceAt } from "../disks.ts";
+import { type FileStamp, sourceAt } from "../disks.ts";
 import type { DiskPorts } from "../ports.ts";
 import { type RecordExtension, rememberedMax } from "../record-extension.ts";
 import type { RecordedDisk, StateRecord } from "../state-record.ts";
-import type { Task } from "../task.ts";
+import { all, type Task } from "../task.ts";
 import { disksOf, isNewDisk } from "../written-disks.ts";
 import type { CopyObstacle } from "./copy-check.ts";
 import { isUnmounted } from "./new-disks.ts";
@@ -33,7 +33,7 @@ export function movedDisks(
 
 /** Objects if the start would return to an original although the guest may have written to its copy since. */
 export function* movedDiskObstacle(
-  ports: Pick<DiskPorts, "inspectDisks">,
+  ports: Pick<DiskPorts, "inspectDisks" | "imageDigest">,
   record: StateRecord | undefined,
   xml: string,
 ): Task<CopyObstacle | undefined> {
@@ -56,12 +56,37 @@ export function* movedDiskObstacle(
     const away = copies.findLast(
       (path, at) => found[at]?.status.is === "unknown" || isUnmounted(record, path, found[at]),
     );
-    if (newer === undefined && away === undefined) continue;
-    const why =
-      newer === undefined
-        ? `its disk ${place} may be outdated: policy has moved it to ${away}, whose storage is missing; bring that storage back`
-        : `its disk ${place} is outdated: policy has moved it to ${newer}, which was written later; name that one in the policy, or copy it back`;
-    return { why, source: place, isUnknown: false };
+    const object = (problem: string) => ({ why: `its disk ${place} ${problem}`, source: place, isUnknown: false });
+    const remedy = "name that one in the policy, or copy it back";
+    if (newer !== undefined)
+      return object(`is outdated: policy has moved it to ${newer}, which was written later; ${remedy}`);
+    if (away !== undefined)
+      return object(
+        `may be outdated: policy has moved it to ${away}, whose storage is missing; bring that storage back`,
+      );
+    const last = copies.at(-1) as string;
+    const isSame = yield* isCopiedBack(ports, place, original?.stamp, last, found.at(-1)?.stamp);
+    if (isSame === undefined)
+      return object(`may be outdated: policy has moved it to ${last}, and the two are still being compared`);
+    if (!isSame) return object(`may be outdated: it differs from ${last}, to which policy has moved it; ${remedy}`);
   }
   return undefined;
+}
+
+/**
+ * A later time proves no copy, because `touch` or a repair of the original gives it one too. Undefined until both files
+ * have been hashed.
+ */
+function* isCopiedBack(
+  ports: Pick<DiskPorts, "imageDigest">,
+  original: string,
+  originalStamp: FileStamp | undefined,
+  copy: string,
+  copyStamp: FileStamp | undefined,
+): Task<boolean | undefined> {
+  if (originalStamp === undefined || copyStamp === undefined) return true;
+  if (originalStamp.bytes !== copyStamp.bytes) return false;
+  if (originalStamp.modifiedMs === copyStamp.modifiedMs) return true;
+  const [one, other] = yield* all([ports.imageDigest(original), ports.imageDigest(copy)]);
+  return one === undefined || other === undefined ? undefined : one === other;
 }

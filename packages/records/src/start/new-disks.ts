@@ -10,6 +10,8 @@ export interface LinkPorts extends Pick<DiskPorts, "inspectDisks"> {
   readonly records: Pick<RecordStore, "pathsWithInode">;
   /** Undefined if the path cannot be resolved. Absent where there are no links. */
   realPath?(path: string): Task<string | undefined>;
+  /** Whether the paths are one entry of one directory, even if they are on different mounts. */
+  isSameEntry?(one: string, other: string): Task<boolean>;
 }
 
 /** The paths that were found, or the image that could not be examined. */
@@ -35,7 +37,15 @@ export function* aliasesOf(ports: LinkPorts, record: StateRecord | undefined, pa
   const recorded = here?.inode === undefined ? [] : ports.records.pathsWithInode(here.inode);
   const candidates = recorded.filter((each) => each.startsWith("/") && each !== path && each !== real);
   const found = candidates.length === 0 ? [] : yield* ports.inspectDisks(candidates.map(sourceAt));
-  return [...new Set([path, real ?? path, ...candidates.filter((_, index) => isSameImage(here, found[index]))])];
+  const aliases = new Set([path, real ?? path]);
+  for (const [index, each] of candidates.entries()) {
+    const other = found[index];
+    // Two mounts of one share have different device numbers, and can give its server different names.
+    const mayBeSame = here?.shared === true && other?.shared === true && here.inode === other.inode;
+    if (isSameImage(here, other) || (mayBeSame && ports.isSameEntry && (yield* ports.isSameEntry(path, each))))
+      aliases.add(each);
+  }
+  return [...aliases];
 }
 
 /**

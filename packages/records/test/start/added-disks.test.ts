@@ -33,6 +33,8 @@ interface World {
   /** The guest's home has recorded /b, with which it has never run. */
   readonly isUnopened?: true;
   readonly isOff?: true;
+  /** The time that /a had when the guest last stopped. */
+  readonly stoppedMs?: number;
 }
 
 const xml = definition("/a", "/b").replaceAll("<source", "<driver type='qcow2'/>$&");
@@ -54,6 +56,9 @@ function worldOf({ overlays = [], isCut = false, others = [], planned = ["/a", "
       ...(formerMs !== undefined && { formerDisks, mounts: { "/former": "/nas" } }),
       ...(isUnopened && { unopened: ["/b"] }),
       ...(world.isOff && { off: "wanted" }),
+      ...(world.stoppedMs !== undefined && {
+        sizes: { "/a": { format: "qcow2", virtualBytes: 9, fileBytes: 9, stoppedMs: world.stoppedMs } },
+      }),
     },
     { xml, disks: [disk("/a"), ...(isUnopened ? [disk("/b", { target: "vdb" })] : [])] },
   );
@@ -217,6 +222,8 @@ test.each<[string, string, object, boolean]>([
 test.each<[World, boolean]>([
   [{ formerMs: 2 }, true],
   [{ formerMs: 0 }, false],
+  [{ formerMs: 0, stoppedMs: 1 }, false],
+  [{ formerMs: 0, stoppedMs: 0 }, true],
   [{ missingFrom: "/" }, false],
 ])("a template stays off for another guest's former disk only while that is intact: %j", (world, isRefused) => {
   const left = { formerBases: { "/former": ["/a"] }, mounts: { "/former": "/nas" } };
@@ -224,6 +231,11 @@ test.each<[World, boolean]>([
   expect(finish(baseOfAnother(ports, "web", definition("/a")))).toEqual(
     isRefused ? { why: expect.stringContaining("a former disk of db") } : undefined,
   );
+});
+
+test("no guest gets the base of another's former disk merely because that base has a later time", () => {
+  const { added } = judge({ formerMs: 0, others: [guest("db", "c.1", { formerBases: { "/former": ["/b"] } })] });
+  expect(added?.why).toContain("a former disk of db");
 });
 
 test.each<[string, object, string, boolean]>([

@@ -42,3 +42,19 @@ test.each([
   const { obstacle } = finish(check.checkChain("db1", definition("/old")));
   expect(obstacle).toEqual(isRefused ? expect.stringContaining("/old may be outdated") : undefined);
 });
+
+test.each<[string, number, string | undefined, string | undefined]>([
+  ["a copy of it", 1, "new", undefined],
+  ["only touched", 1, "old", "differs from /new"],
+  ["only touched, and the copy has grown", 2, "new", "differs from /new"],
+  ["not hashed yet", 1, undefined, "still being compared"],
+])("an original with a later time than its copy is judged by its content: %s", (_, bytes, digest, why) => {
+  const { world, check, finish } = startingHost(on("/new", moved));
+  world.files.set("/old", { ...present("a"), stamp: { bytes: 1, modifiedMs: 3 } });
+  world.files.set("/new", { ...present("a"), stamp: { bytes, modifiedMs: 2 } });
+  world.digests.set("/new", "new");
+  if (digest !== undefined) world.digests.set("/old", digest);
+  const expected = why && expect.stringContaining(why);
+  expect(finish(check.checkChain("db1", definition("/old"))).obstacle).toEqual(expected);
+  expect(finish(check.commandObstacle("db1", definition("/old"), "change"))).toEqual(expected);
+});

@@ -3,7 +3,7 @@ import { writeXml, writtenDisks } from "@berth/domain-xml";
 import { guestProcess } from "@berth/drivers/libvirt/guest-process";
 import { guestWord } from "@berth/model";
 import { uuidIn } from "@berth/records/written-disks";
-import { diskHost, openFiles, statPaths } from "@berth/storage";
+import { diskHost, openFiles, type PathStatus, statPaths } from "@berth/storage";
 import { nextDefinition } from "../../guests/definitions/next-definition.ts";
 import { refusal, type TaskGuest } from "../shared/task-context.ts";
 
@@ -14,23 +14,29 @@ export async function requireCurrentSources(subject: TaskGuest): Promise<void> {
 
 async function requireOpenFiles({ guest, definition, disks }: TaskGuest): Promise<void> {
   const pid = guestProcess({ guest, uuid: uuidIn(writeXml(definition)) })?.pid;
-  const files = (pid === undefined ? [] : openFiles(pid)).filter(({ target }) => /^\/(?!dev\/|memfd:)/.test(target));
-  const statuses = await statPaths(
-    files.map(({ fd }) => `/proc/${pid}/fd/${fd}`),
-    diskHost(),
-  );
-  const open = [...statuses.values()];
-  // A file that cannot be examined may be the disk.
-  if (open.length === 0 || open.some(({ is }) => is !== "present")) return;
+  if (pid === undefined) return;
+  const all = openFiles(pid);
+  const paths = all.flatMap(({ fd, target }) => (/^\/(?!dev\/|memfd:)/.test(target) ? `/proc/${pid}/fd/${fd}` : []));
+  const open = all.length === 0 ? undefined : [...(await statPaths(paths, diskHost())).values()];
+  const problem = openFileProblem(guest, disks, open);
+  if (problem !== undefined) throw refusal(`${problem}, or save the disk with \`berth backup create\``);
+}
+
+/** @param open the files that the guest's process has open, or undefined if they cannot be listed */
+export function openFileProblem(
+  guest: string,
+  disks: readonly Pick<TaskGuest["disks"][number], "file" | "device" | "inode">[],
+  open: readonly PathStatus[] | undefined,
+): string | undefined {
   const other = disks.find(
     ({ file, device, inode }) =>
       file !== undefined &&
-      !open.some((each) => each.is === "present" && each.device === device && each.inode === inode),
+      !open?.some((each) => each.is === "present" && each.device === device && each.inode === inode),
   );
-  if (other !== undefined)
-    throw refusal(
-      `${other.file} is no longer the file that ${guest} has open; put that file or its mount back, or save the disk with \`berth backup create\``,
-    );
+  if (other === undefined) return undefined;
+  return open === undefined || open.some(({ is }) => is === "unknown" || is === "denied")
+    ? `the agent cannot check that ${other.file} is the file that ${guest} has open; try again once its storage responds`
+    : `${other.file} is no longer the file that ${guest} has open; put that file or its mount back`;
 }
 
 async function requireNextSources({ deps, guest, definition, isActive }: TaskGuest): Promise<void> {

@@ -5,6 +5,7 @@ import {
   cachedMetadataOf,
   classifyDisk,
   diskHost,
+  isSameEntry,
   mayBeVolume,
   newerOverlays,
   readSwitchBarriers,
@@ -50,6 +51,7 @@ export function hostStartCheck(dependencies: Dependencies): RebuildCheck {
       mayBeVolume(source) ? cachedMetadataOf(classifyDisk(source, diskHost(policy.resolveVolume))) : undefined,
     newerOverlays: (path, known) => taskOf(() => newerOverlays(path, diskHost(policy.resolveVolume), known)),
     realPath: (path) => taskOf(() => realPath(path, diskHost(policy.resolveVolume))),
+    isSameEntry: (one, other) => taskOf(() => isSameEntry(one, other, diskHost(policy.resolveVolume))),
     barriers: {
       read: (record) => taskOf(() => readSwitchBarriers(sharedImages(record, policy), diskHost())),
       remove: (image) => taskOf(() => removeSwitchBarrier(image, diskHost())),
