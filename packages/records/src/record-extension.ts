@@ -30,6 +30,19 @@ export interface RecordedSize {
   readonly isShort?: true;
 }
 
+/** An image of a disk whose last writes went to another image. */
+export interface DiskVersion {
+  /**
+   * `copy`: the guest was given it, and has never run on it. `stated`: the guest has left it, but policy has named it
+   * ever since. `left`: the guest has left it, and so has policy.
+   */
+  readonly is: "copy" | "stated" | "left";
+  /** The image that has the last writes. */
+  readonly latest: string;
+  /** The modification time that `latest` had when the guest was stopped. */
+  readonly writtenMs?: number;
+}
+
 /** libvirt's metadata of a guest's snapshots and backup checkpoints. */
 export interface GuestHistory {
   /** In the driver's encoding. Empty if the guest has neither. */
@@ -108,8 +121,8 @@ export interface RecordExtension {
   readonly formerDisks?: readonly string[];
   /** The backing images that each of those disks had when the guest left it. */
   readonly formerBases?: Readonly<Record<string, readonly string[]>>;
-  /** The new path of each disk that policy has moved, by its old one. A run on the old path ends the entry. */
-  readonly movedDisks?: Readonly<Record<string, string>>;
+  /** The other images of the guest's disks, by path or name. A run on one ends its entry. */
+  readonly diskVersions?: Readonly<Record<string, DiskVersion>>;
   /** The block jobs that can switch a shared disk to another image, other than those of Berth's own jobs. */
   readonly switching?: readonly DiskSwitch[];
   /** A block job is writing to one of the backing images. */

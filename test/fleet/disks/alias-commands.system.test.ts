@@ -144,6 +144,36 @@ test("a rollback starts no guest on the original of a disk that policy has moved
   expect(await contents("mobile")).toBe("07 00");
 });
 
+test("a rollback starts no guest on the original of a block copy that policy has followed", async () => {
+  await sh(`virsh blockcopy mobile vda ${nasPath}/pivoted.raw --format raw --wait --pivot --transient-job`);
+  await expect.poll(() => sh("cat /var/lib/berth/definitions/mobile*"), soon).toMatch(/before\.raw":\{"is":"stated"/);
+  await editPolicy("s|before.raw|pivoted.raw|");
+  await expect.poll(() => sh("cat /var/lib/berth/definitions/mobile*"), soon).toMatch(/before\.raw":\{"is":"left"/);
+  await write("mobile", 8);
+  await run("policy rollback --wait --yes");
+  await run("stop mobile --yes");
+  await sh("touch before.raw");
+  await run("start mobile --no-wait");
+  await expect.poll(() => run("explain mobile"), soon).toContain(`${nasPath}/pivoted.raw, which has other content`);
+  await editPolicy("s|before.raw|pivoted.raw|");
+  await run("retry mobile");
+  await on("h1").runs("mobile");
+  expect(await contents("mobile")).toBe("08 00");
+});
+
+test("policy moves no disk to a copy that was made before the guest's last write", async () => {
+  await sh("cp pivoted.raw early.raw; chmod 666 early.raw");
+  await write("mobile", 9);
+  await editPolicy("s|pivoted.raw|early.raw|");
+  await run("stop mobile --yes");
+  await run("start mobile --no-wait");
+  await expect.poll(() => run("explain mobile"), soon).toContain(`${nasPath}/early.raw is outdated`);
+  await sh("cp pivoted.raw early.raw");
+  await run("retry mobile");
+  await on("h1").runs("mobile");
+  expect(await contents("mobile")).toBe("09 00");
+});
+
 test("a guest that is down is not brought up on another guest's disk", async () => {
   await addPushed("double", "second.raw");
   await addPushed("shadow", "second.raw", "down");

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { openFleetHome } from "@berth/fleet/membership/fleet-home";
 import { makeFleet } from "@berth/fleet/membership/make-fleet";
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { startFakeFleet } from "../../../packages/cli/test/support/fake-agent.ts";
 import { run } from "../../../packages/cli/test/support/terminal-double.ts";
 import { typingFleet } from "../../support/fleet/cli-fleet.ts";
@@ -16,6 +16,16 @@ it("the next command finds the local agent on the member list that a command has
   }
   await berth("h1", "fleet remove h3 --force --reason lost --yes");
   expect((await items("h1", "get hosts")).map(({ name }) => name)).toEqual(["h1", "h2"]);
+});
+
+it("not even a forced removal takes the quorum away", async () => {
+  const { berth, items, calm } = await typingFleet({ guests: [] });
+  await calm();
+  await berth("h1", "fleet remove h3 --force --reason lost --yes");
+  expect(await berth("h1", "fleet remove h2 --force --reason lost --yes", 6)).toContain("no quorum without h2");
+  await berth("h1", "fleet role h2 member");
+  await vi.waitFor(() => berth("h1", "fleet remove h2 --yes"), { timeout: 30_000 });
+  expect((await items("h1", "get hosts")).map(({ name }) => name)).toEqual(["h1"]);
 });
 
 it("warns of an agent that keeps its old member list, and succeeds silently without an agent", async () => {

@@ -12,6 +12,7 @@ it("after the last host has left, libvirt starts a guest whose replica and logic
   await site.untilInSync(name);
   await sh("h1", "lvcreate -qy --zero n -L 4M -n logs vg0; lvchange --setactivationskip y vg0/logs");
   await sh("h1", "virsh attach-disk db /dev/vg0/logs vdb --config");
+  for (const host of ["h2", "h3"]) await berth(`fleet role ${host} member`);
   for (const host of ["h2", "h3"])
     await vi.waitFor(() => berth(`fleet remove ${host} --yes --force --reason test --operator ops`), soon);
   expect(await vi.waitFor(() => berth("fleet leave --operator ops"), soon)).toContain("60-guest-storage");

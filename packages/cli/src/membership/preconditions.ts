@@ -45,6 +45,20 @@ async function removalBlockers(host: string, options: FleetOptions, session: Ses
   ];
 }
 
+/** Whether the host votes, and the other voters that are up would be no quorum without it. False without an agent. */
+export async function isNeededForQuorum(host: string, options: FleetOptions, session: Session): Promise<boolean> {
+  try {
+    const { majority } = await import("@berth/claims");
+    const { claims, peers, self } = await (await connect(options, session)).snapshot();
+    const up = [self, ...peers.flatMap(({ state, member }) => (state === "up" ? member.hostId : []))];
+    const serving = claims.config.voters.filter((voter) => up.includes(voter.host));
+    return serving.length === majority(claims.config.voters.length) && serving.some((voter) => voter.host === host);
+  } catch (error) {
+    if (!hasCode(error, "AGENT_UNREACHABLE")) throw error;
+    return false;
+  }
+}
+
 /** Without a running agent, no hold is known and the check passes. @throws AgentError REFUSED */
 export async function refuseInHold(options: FleetOptions, session: Session): Promise<void> {
   try {

@@ -14,6 +14,7 @@ import {
   type XmlElement,
 } from "@berth/domain-xml";
 import { followRestore } from "../backups/last-restore.ts";
+import { diskVersions } from "../disk-versions.ts";
 import { type DiskFingerprint, type FoundDisk, fingerprintOf, isFound, isSameDisk } from "../disks.ts";
 import { withDigest } from "../firmware-digest.ts";
 import { continuesRecord } from "../identity/guest-id.ts";
@@ -23,7 +24,6 @@ import { extended, rememberedMax } from "../record-extension.ts";
 import { Refusal } from "../refusal.ts";
 import { isSameValue } from "../same-value.ts";
 import { describeShares } from "../shares.ts";
-import { movedDisks } from "../start/moved-disks.ts";
 import type { RecordedDisk, RecordedFirmware, StateRecord, StoredRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
 import { disksOf, uuidIn } from "../written-disks.ts";
@@ -127,6 +127,13 @@ export function* describe(
       ? yield* runningSizes(ports, { guest, definition: live, found: images.identified, held, isNewRun })
       : keptSizes(disks, held);
   const unopened = isRunning ? undefined : unopenedImages(disks, held);
+  const versions = () =>
+    diskVersions(isFollowed ? undefined : held, {
+      xml,
+      disks,
+      isOpened: (place) => unopened?.includes(place) !== true,
+      promised: () => held && ports.promisedDisks(guest, held),
+    });
   const shares = isRunning ? yield* describeShares(ports, live, held, isSameRun) : held?.extension?.shares;
   const lacksShare = isRunning && shares?.some(({ ids }) => ids.length === 0) === true;
 
@@ -149,7 +156,7 @@ export function* describe(
       { ...base, disks, firmware, ...addresses },
       {
         ...images?.change,
-        ...(images && { movedDisks: movedDisks(held, disks, inForce?.stated, isNewRun) }),
+        ...(images && { diskVersions: versions() }),
         sizes,
         shares,
         unopened,

@@ -11,9 +11,11 @@ import { baseOfAnother, type DependentPorts, diskOfAnother } from "./base-of-ano
 import { type ChainPorts, overlaysOf, silentStorage } from "./chain-check.ts";
 import { type CopyPorts, copyObstacle } from "./copy-check.ts";
 import { aliasesOf } from "./new-disks.ts";
+import { type OutdatedDiskPorts, outdatedDisk } from "./outdated-disks.ts";
 
 export type AddedDiskPorts = ChainPorts &
   CopyPorts &
+  OutdatedDiskPorts &
   DependentPorts & { readonly records: Pick<RecordStore, "guests"> };
 
 export interface AddedDiskObstacle {
@@ -53,9 +55,11 @@ export function* addedDiskObstacle(
     const written = yield* writtenBase(ports, path, chain ?? []);
     if (written !== undefined) return written;
   }
-  const incomplete = yield* copyObstacle(ports, record, added, inspected);
-  if (incomplete !== undefined) return incomplete;
-  const harm = yield* baseOfAnother(ports, guest, added, { beside: starting ?? placesOf(record?.disks ?? []) });
+  const beside = starting ?? placesOf(record?.disks ?? []);
+  const unfit =
+    (yield* outdatedDisk(ports, record, added, beside)) ?? (yield* copyObstacle(ports, record, added, inspected));
+  if (unfit !== undefined) return unfit;
+  const harm = yield* baseOfAnother(ports, guest, added, { beside });
   return harm && { why: harm.why, isUnknown: harm.isUnknown === true };
 }
 

@@ -5,7 +5,7 @@ import { type MeaningPorts, meantRecord } from "../identity/promise-meaning.ts";
 import type { StoredRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
 import { type CopyObstacle, type CopyPorts, copyObstacle } from "./copy-check.ts";
-import { movedDiskObstacle } from "./moved-disks.ts";
+import { outdatedDisk } from "./outdated-disks.ts";
 import { outlivedDiskObstacle } from "./outlived-disks.ts";
 import { withFlatCopies, withReceivedDisks } from "./received-disks.ts";
 import { type FactPorts, receivedFor } from "./start-facts.ts";
@@ -29,6 +29,6 @@ export function* imageObstacle(
   tops?: readonly FoundDisk[],
 ): Task<CopyObstacle | undefined> {
   const outlived = yield* outlivedDiskObstacle(ports, ports.records.get(guest), xml);
-  const outdated = outlived ?? (yield* movedDiskObstacle(ports, meantRecord(ports, guest), xml));
+  const outdated = outlived ?? (yield* outdatedDisk(ports, meantRecord(ports, guest), xml));
   return outdated ?? (yield* copyObstacle(ports, recordToStart(ports, guest), xml, tops));
 }

@@ -1,5 +1,6 @@
 import type { GuestId, HostId } from "@berth/claims";
 import { guestWord } from "@berth/model";
+import { replacedImages } from "@berth/records/disk-versions";
 import { type Deletion, deleteFiles, hasRunAgain } from "@berth/records/jobs/storage/file-deletion";
 import { diskHost, readImage } from "@berth/storage";
 import { z } from "zod";
@@ -41,8 +42,14 @@ export async function deleteDisks(
   if (confirmed === undefined) await requireWritable(paths);
   const presence = await presenceOf(deps, guest, paths.length > 0 ? guestHosts(deps) : []);
   const files = await describeFiles(deps, paths);
-  for (const place of confirmed === undefined ? await formerImages(deps, guest) : [])
-    if (!paths.includes(place) && !kept.has(place)) kept.set(place, `${guest} no longer uses it`);
+  const record = deps.records.get(guest);
+  for (const place of confirmed === undefined ? await formerImages(deps, guest) : []) {
+    const why =
+      record && replacedImages(record).includes(place)
+        ? `it has the last writes of ${guest}, which was given another image since`
+        : `${guest} no longer uses it`;
+    if (!paths.includes(place) && !kept.has(place)) kept.set(place, why);
+  }
   for (const { path, seen } of confirmed === undefined ? files : []) {
     const isQcow2 = deps.startCheck.recordOf(guest)?.extension?.sizes?.[path]?.format === "qcow2";
     const layout =

@@ -1,9 +1,11 @@
 /** The guests that policy no longer promises, and whose disks or backups remain. */
+
 import { type GuestId, versionHost } from "@berth/claims";
 import { type Backup, GuestBackups } from "@berth/records/backups/catalog";
+import { replacedImages } from "@berth/records/disk-versions";
 import type { FormerGuestItem } from "../../status/items/backup-items.ts";
 import { promisedGuests } from "../backups/guest-identity.ts";
-import { guestHosts, refusal, type TaskDependencies } from "../shared/task-context.ts";
+import { guestHosts, inspect, refusal, type TaskDependencies } from "../shared/task-context.ts";
 import { remainingDisks } from "./kept-disks.ts";
 
 /**
@@ -40,11 +42,13 @@ export async function listFormerGuests(deps: TaskDependencies): Promise<readonly
     if (present.has(id)) continue;
     const disks = guest?.record ? await remainingDisks(deps, guest.record) : (guest?.disks ?? []);
     if (disks.length === 0 && last === undefined) continue;
+    const replaced = guest?.record && disks.length > 0 ? replacedImages(guest.record) : [];
+    const found = replaced.length === 0 ? [] : await inspect(deps, replaced);
     items.push({
       name: lastName,
       id,
       host: guestHosts(deps).find((host) => versionHost(host) === guest?.host) ?? last?.host ?? null,
-      kept_disks: disks,
+      kept_disks: [...replaced.filter((_, index) => found[index]?.status.is !== "missing"), ...disks],
       backups: saved === undefined ? null : (last?.count ?? 0),
       last_backup_at: last ? new Date(last.createdMs).toISOString() : null,
     });

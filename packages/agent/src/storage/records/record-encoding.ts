@@ -54,7 +54,12 @@ const extensionSchema: z.ZodType<RecordExtension & { readonly sizesOf?: string }
   detached: texts.exactOptional(),
   formerDisks: texts.exactOptional(),
   formerBases: z.record(text, texts).exactOptional(),
-  movedDisks: z.record(text, text).exactOptional(),
+  diskVersions: z
+    .record(
+      text,
+      z.object({ is: z.enum(["copy", "stated", "left"]), latest: text, writtenMs: z.number().exactOptional() }),
+    )
+    .exactOptional(),
   switching: z
     .array(z.object({ target: text, from: text.exactOptional(), to: text.exactOptional(), isDone: flag }))
     .exactOptional(),

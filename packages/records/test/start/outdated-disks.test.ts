@@ -1,0 +1,130 @@
+import { expect, test } from "vitest";
+import { diskVersions, replacedImages } from "../../src/disk-versions.ts";
+import type { FoundDisk } from "../../src/disks.ts";
+import type { RecordExtension } from "../../src/record-extension.ts";
+import { unopenedImages } from "../../src/recorder/unopened-images.ts";
+import { disk, movedDefinition } from "./fixtures.ts";
+import { definition, missing, onDisk, present, silent, startingHost } from "./starting-host.ts";
+
+const promising = (...places: string[]) => ({ now: { places }, before: undefined, planned: places });
+const size = (stoppedMs: number) => ({ format: "raw" as const, virtualBytes: 1, fileBytes: 1, stoppedMs });
+
+/** A step is `run CHAIN POLICY` or `home CHAIN POLICY`. A chain names the top first, and `-` is no disk. */
+function recordAfter(steps: string) {
+  let held = onDisk({ disks: [disk("/a", { ids: ["/a"] })] });
+  for (const step of steps.split(", ")) {
+    const [occasion, chain = "", stated = ""] = step.split(" ");
+    const [top = "", ...backing] = [...chain].map((name) => `/${name}`);
+    const disks = chain === "-" ? [] : [disk(top, { backing, ids: [top] })];
+    const unopened = occasion === "run" ? [] : unopenedImages(disks, held);
+    const isOpened = (place: string) => !unopened.includes(place);
+    const versions = diskVersions(held, { xml: held.xml, disks, isOpened, promised: () => promising(`/${stated}`) });
+    held = onDisk({ disks, extension: { unopened, diskVersions: versions } });
+  }
+  return held;
+}
+
+test.each([
+  ["a move by policy", "run b b", "/a left /b"],
+  ["a move that the home has recorded", "home b b", "/b copy /a"],
+  ["the run after that", "home b b, run b b", "/a left /b"],
+  ["two moves without a run", "home b b, home c c", "/c copy /a"],
+  ["the run after those", "home b b, home c c, run c c", "/a left /c"],
+  ["a return from a copy that never ran", "home b b, home a a, run a a", ""],
+  ["a block copy", "run b a", "/a stated /b"],
+  ["a block copy that policy follows", "run b a, run b b, run b a", "/a left /b"],
+  ["two block copies", "run b a, run c a", "/a stated /c"],
+  ["a snapshot that is pulled, and that policy follows", "run oa a, run o a, run o o", "/a left /o"],
+  ["a snapshot and its merge", "run oa a, run a a", ""],
+  ["a snapshot of the copy", "run b b, run ob b", "/a left /o"],
+  ["the merge of that snapshot", "run b b, run ob b, run b b", "/a left /b"],
+  ["a return that the home records", "run b b, home a a", "/a left /b"],
+  ["the withdrawal of that return", "run b b, home a a, home b b, run b b", "/a left /b"],
+  ["a run on the original", "run b b, home a a, run a a", "/b left /a"],
+  ["a detach of the copy", "run b b, run - -", "/a left /b"],
+])("the record knows which image has the last writes after %s", (_, steps, expected) => {
+  const versions = Object.entries(recordAfter(steps).extension?.diskVersions ?? {});
+  expect(versions.map(([place, { is, latest }]) => `${place} ${is} ${latest}`).join()).toBe(expected);
+});
+
+test("the image with the last writes is known while the definition names another", () => {
+  expect(replacedImages(recordAfter("run b b, home a a"))).toEqual(["/b"]);
+  expect(replacedImages(recordAfter("run b b"))).toEqual([]);
+});
+
+const file = (modifiedMs: number, bytes = 1) => ({
+  ...present(`${modifiedMs} ${bytes}`),
+  stamp: { bytes, modifiedMs },
+});
+const device = (id: string) => ({ ...present(id), ids: [id, "device"] });
+const [unmounted, deleted] = [
+  { ...missing, mount: "/" },
+  { ...missing, mount: "/nas" },
+];
+
+interface Start {
+  readonly extension?: RecordExtension;
+  readonly digests?: readonly string[];
+  readonly xml?: string;
+  readonly stated?: string;
+}
+
+/** The guest last wrote to /last, and is to start on /next. */
+function startOn(next: FoundDisk, last: FoundDisk, { extension, digests = [], xml, stated = "/next" }: Start = {}) {
+  const record = onDisk({ disks: [disk("/last")], extension: { mounts: { "/last": "/nas" }, ...extension } });
+  const host = startingHost(record);
+  const { world, check, finish } = host;
+  world.files.set("/next", { ...next, ids: [...next.ids, "next"] }).set("/last", { ...last, ids: last.ids.slice(1) });
+  world.promisedDisks = promising(stated);
+  for (const [index, digest] of digests.entries()) world.digests.set(["/next", "/last"][index] as string, digest);
+  return { ...host, obstacle: finish(check.checkChain("db1", xml ?? definition("/next"))).obstacle ?? "" };
+}
+
+const stopped = { extension: { sizes: { "/last": size(5_500) } } };
+const otherDevice = definition("/next").replace("</disk>", "<serial>new</serial>$&");
+
+test.each<[string, FoundDisk, FoundDisk, Start, RegExp]>([
+  ["made after the last write", file(6_000), file(5_500), {}, /^$/],
+  ["with the time of its original", file(5_500), file(5_500), {}, /^$/],
+  ["with the whole seconds of that time", file(5_000), file(5_500), {}, /^$/],
+  ["made before the last write", file(5_100), file(5_500), { digests: ["x", "y"] }, /is outdated.*\/last/],
+  ["on a server whose clock is behind", file(4_000), file(5_500), { digests: ["x", "x"] }, /^$/],
+  ["that an operator has chosen with virsh", file(4_000), file(5_500), { stated: "/last" }, /^$/],
+  ["that a restore has made", file(4_000), file(5_500), { xml: movedDefinition("/next", "/last") }, /^$/],
+  ["that is another device with the same target", file(4_000), file(5_500), { xml: otherDevice }, /^$/],
+  ["that is a device", device("x"), file(5_500), {}, /^$/],
+  ["of a device", file(4_000), device("x"), {}, /^$/],
+  ["made too early, whose original was deleted", file(4_000), deleted, stopped, /is outdated/],
+  ["made in time, whose original is unmounted", file(6_000), unmounted, stopped, /^$/],
+  ["whose original is unmounted, after a failure", file(6_000), unmounted, {}, /storage is missing/],
+])("a guest starts or not on a copy %s", (_, next, last, start, obstacle) => {
+  expect(startOn(next, last, start).obstacle).toMatch(obstacle);
+});
+
+const returning = (is: "left" | "stated") => ({ diskVersions: { "/next": { is, latest: "/last" } } });
+
+test.each<[string, FoundDisk, FoundDisk, Start, RegExp]>([
+  ["as it was left", file(1), file(2), { digests: ["x", "y"] }, /is outdated/],
+  ["copied back with its time", file(2), file(2), {}, /^$/],
+  ["copied back", file(3), file(2), { digests: ["x", "x"] }, /^$/],
+  ["only touched", file(3), file(2), { digests: ["x", "y"] }, /other content/],
+  ["touched, while the copy has grown", file(3), file(2, 2), { digests: ["x", "x"] }, /other content/],
+  ["not hashed yet", file(3), file(2), { digests: ["x"] }, /still being compared/],
+  ["that is a device", device("x"), file(2), {}, /may be outdated/],
+  ["whose copy does not respond", file(1), silent, {}, /storage is missing/],
+  ["whose copy is unmounted", file(1), unmounted, {}, /storage is missing/],
+  ["whose copy was deleted", file(1), deleted, {}, /^$/],
+  ["beside the copy", file(1), file(2), { xml: definition("/last", "/next") }, /^$/],
+  ["that policy has always named", file(1), file(2), { extension: returning("stated") }, /^$/],
+])("a guest returns or not to an original %s", (_, next, last, start, obstacle) => {
+  expect(startOn(next, last, { extension: returning("left"), ...start }).obstacle).toMatch(obstacle);
+});
+
+test("an outdated original is neither attached nor changed by a command", () => {
+  const record = onDisk({ extension: returning("left") });
+  const { world, check, finish } = startingHost(record);
+  world.files.set("/next", file(1)).set("/last", file(2, 2));
+  const device = "<disk type='file'><source file='/next'/><target dev='vdb'/></disk>";
+  expect(finish(check.addedDiskObstacle("db1", device))?.why).toContain("is outdated");
+  expect(finish(check.commandObstacle("db1", definition("/next"), "change"))).toContain("is outdated");
+});
