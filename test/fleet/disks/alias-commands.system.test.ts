@@ -174,6 +174,17 @@ test("policy moves no disk to a copy that was made before the guest's last write
   expect(await contents("mobile")).toBe("09 00");
 });
 
+test("policy moves the disk of a guest that is stopped right after its import", async () => {
+  await sh("truncate -s 4M fresh.raw; chmod 666 fresh.raw");
+  await addPushed("fresh", "fresh.raw");
+  await expect.poll(() => sh("cat /var/lib/berth/definitions/fresh*"), { timeout: 10_000 }).toContain('"stated"');
+  await run("stop fresh --force --yes");
+  await sh("cp -p fresh.raw elsewhere.raw");
+  await editPolicy("s|fresh.raw|elsewhere.raw|");
+  await run("start fresh");
+  expect(await sh("virsh domblklist fresh")).toContain("elsewhere.raw");
+});
+
 test("a guest that is down is not brought up on another guest's disk", async () => {
   await addPushed("double", "second.raw");
   await addPushed("shadow", "second.raw", "down");

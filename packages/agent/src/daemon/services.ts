@@ -325,12 +325,16 @@ function withStatus(base: ReturnType<typeof withGuests>) {
 
 function subscribe(services: ReturnType<typeof withStatus> & { readonly operations: Operations }): void {
   const { events, eventLog, network, policy, policyService, reconciler, recorder, guests, moves, readiness } = services;
+  const isAdopted = (guest: string) =>
+    services.domains.byName.get(guest)?.state === "running" && services.records.get(guest)?.policy === undefined;
   services.leaseWorker.on("report", () => services.protocol.handle({ kind: "wake" }));
   events.on("action", (action) => guests.execute(action));
   events.on("protocol-note", (note) => {
     eventLog.write(note);
     moves.onProtocolEvent(note);
     if (note.code === "CLAIMED") services.health.awaitArming();
+    // Only a convergence run notes the policy of an adopted guest, without which no later change can be told from drift.
+    if (note.code === "CLAIMED" && isAdopted(note.guest ?? "")) reconciler.request();
     // A deleted guest can be undefined only after its release.
     if (note.code === "RELEASED" && policy.promises.get(note.guest ?? "")?.state === "delete") reconciler.request();
   });
