@@ -178,7 +178,9 @@ test("policy moves the disk of a guest that is stopped right after its import", 
   await sh("truncate -s 4M fresh.raw; chmod 666 fresh.raw");
   await addPushed("fresh", "fresh.raw");
   await expect.poll(() => sh("cat /var/lib/berth/definitions/fresh*"), { timeout: 10_000 }).toContain('"stated"');
-  await run("stop fresh --force --yes");
+  await run("stop fresh --no-wait --yes");
+  await sh("virsh destroy fresh");
+  await run("stop fresh --yes");
   await sh("cp -p fresh.raw elsewhere.raw");
   await editPolicy("s|fresh.raw|elsewhere.raw|");
   await run("start fresh");
