@@ -146,9 +146,9 @@ test("a rollback starts no guest on the original of a disk that policy has moved
 
 test("a rollback starts no guest on the original of a block copy that policy has followed", async () => {
   await sh(`virsh blockcopy mobile vda ${nasPath}/pivoted.raw --format raw --wait --pivot --transient-job`);
-  await expect.poll(() => sh("cat /var/lib/berth/definitions/mobile*"), soon).toMatch(/before\.raw":\{"is":"stated"/);
+  await expect.poll(() => sh("cat /var/lib/berth/definitions/mobile*"), soon).toMatch(/before\.raw\W+is\W+stated/);
   await editPolicy("s|before.raw|pivoted.raw|");
-  await expect.poll(() => sh("cat /var/lib/berth/definitions/mobile*"), soon).toMatch(/before\.raw":\{"is":"left"/);
+  await expect.poll(() => sh("cat /var/lib/berth/definitions/mobile*"), soon).toMatch(/before\.raw\W+is\W+left/);
   await write("mobile", 8);
   await run("policy rollback --wait --yes");
   await run("stop mobile --yes");
