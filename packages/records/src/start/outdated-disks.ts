@@ -1,15 +1,18 @@
 /** Keeps a guest off an image that policy gives it, but that lacks its last writes. */
+
+import { versionHost } from "@berth/claims";
 import { diskVersions, hasLeftByCommand, isStated } from "../disk-versions.ts";
 import { type FileStamp, type FoundDisk, isSameImage, sourceAt } from "../disks.ts";
-import type { DiskPorts, PolicyPorts } from "../ports.ts";
+import type { BasePorts, DiskPorts, PolicyPorts } from "../ports.ts";
 import type { DiskVersion } from "../record-extension.ts";
 import type { StateRecord } from "../state-record.ts";
 import { all, type Task } from "../task.ts";
 import { disksOf, isNewDisk } from "../written-disks.ts";
 import type { CopyObstacle } from "./copy-check.ts";
-import { isUnmounted } from "./new-disks.ts";
 
-export type OutdatedDiskPorts = Pick<DiskPorts, "inspectDisks" | "imageDigest"> & Pick<PolicyPorts, "promisedDisks">;
+export type OutdatedDiskPorts = Pick<BasePorts, "self"> &
+  Pick<DiskPorts, "inspectDisks" | "imageDigest"> &
+  Pick<PolicyPorts, "promisedDisks">;
 
 /** @param beside the images that the guest has together with those of `xml` */
 export function* outdatedDisk(
@@ -51,12 +54,16 @@ function* problemOf(
     return undefined;
   const last = `the guest last wrote to ${latest}`;
   const remedy = "name that one in the policy, or copy it again";
-  if (there.status.is === "missing" || there.status.is === "unknown") {
+  // Whatever an empty mount point or another host's local storage has at that path says nothing about the image.
+  const isAway =
+    there.status.is === "unknown" ||
+    there.mount !== (record.extension?.mounts?.[latest] ?? there.mount) ||
+    (!there.shared && record.host !== versionHost(ports.self));
+  if (isAway || there.status.is === "missing") {
     if (here.stamp !== undefined && writtenMs !== undefined && isOlder(here.stamp, writtenMs))
       return `is outdated: ${last} after this file was made; bring that one back`;
-    const isAway = there.status.is === "unknown" || isUnmounted(record, latest, there);
     const isProven = is === "copy" && writtenMs !== undefined;
-    return isAway && !isProven ? `may be outdated: ${last}, whose storage is missing; bring that back` : undefined;
+    return isAway && !isProven ? `may be outdated: ${last}, whose storage is missing here; bring that back` : undefined;
   }
   if (here.stamp === undefined || there.stamp === undefined)
     return is === "copy" ? undefined : `may be outdated: ${last}; name that one in the policy`;

@@ -67,17 +67,21 @@ interface Start {
   readonly digests?: readonly string[];
   readonly xml?: string;
   readonly stated?: string;
+  /** The author of the record. @default this host */
+  readonly host?: string;
 }
 
 /** The guest last wrote to /last, and is to start on /next. */
-function startOn(next: FoundDisk, last: FoundDisk, { extension, digests = [], xml, stated = "/next" }: Start = {}) {
-  const record = onDisk({ disks: [disk("/last")], extension: { mounts: { "/last": "/nas" }, ...extension } });
-  const host = startingHost(record);
-  const { world, check, finish } = host;
-  world.files.set("/next", { ...next, ids: [...next.ids, "next"] }).set("/last", { ...last, ids: last.ids.slice(1) });
+function startOn(next: FoundDisk, last: FoundDisk, start: Start) {
+  const { extension, digests = [], xml, stated = "/next", host = "h2" } = start;
+  const record = onDisk({ host, disks: [disk("/last")], extension: { mounts: { "/last": "/nas" }, ...extension } });
+  const { world, check, finish } = startingHost(record);
+  world.files
+    .set("/next", { ...next, ids: [...next.ids, "next"] })
+    .set("/last", { mount: "/nas", ...last, ids: last.ids.slice(1) });
   world.promisedDisks = promising(stated);
   for (const [index, digest] of digests.entries()) world.digests.set(["/next", "/last"][index] as string, digest);
-  return { ...host, obstacle: finish(check.checkChain("db1", xml ?? definition("/next"))).obstacle ?? "" };
+  return finish(check.checkChain("db1", xml ?? definition("/next"))).obstacle ?? "";
 }
 
 const stopped = { extension: { sizes: { "/last": size(5_500) } } };
@@ -98,7 +102,7 @@ test.each<[string, FoundDisk, FoundDisk, Start, RegExp]>([
   ["made in time, whose original is unmounted", file(6_000), unmounted, stopped, /^$/],
   ["whose original is unmounted, after a failure", file(6_000), unmounted, {}, /storage is missing/],
 ])("a guest starts or not on a copy %s", (_, next, last, start, obstacle) => {
-  expect(startOn(next, last, start).obstacle).toMatch(obstacle);
+  expect(startOn(next, last, start)).toMatch(obstacle);
 });
 
 const returning = (is: "left" | "stated") => ({ diskVersions: { "/next": { is, latest: "/last" } } });
@@ -114,14 +118,23 @@ test.each<[string, FoundDisk, FoundDisk, Start, RegExp]>([
   ["whose copy does not respond", file(1), silent, {}, /storage is missing/],
   ["whose copy is unmounted", file(1), unmounted, {}, /storage is missing/],
   ["whose copy was deleted", file(1), deleted, {}, /^$/],
+  ["whose copy was local to another host", file(1), deleted, { host: "h1" }, /storage is missing/],
+  ["whose copy was shared, and deleted", file(1), { ...deleted, shared: true }, { host: "h1" }, /^$/],
+  [
+    "that equals a file under the copy's unmounted share",
+    file(1),
+    { ...file(1), mount: "/" },
+    {},
+    /storage is missing/,
+  ],
   ["beside the copy", file(1), file(2), { xml: definition("/last", "/next") }, /^$/],
   ["that policy has always named", file(1), file(2), { extension: returning("stated") }, /^$/],
 ])("a guest returns or not to an original %s", (_, next, last, start, obstacle) => {
-  expect(startOn(next, last, { extension: returning("left"), ...start }).obstacle).toMatch(obstacle);
+  expect(startOn(next, last, { extension: returning("left"), ...start })).toMatch(obstacle);
 });
 
 test("an outdated original is neither attached nor changed by a command", () => {
-  const record = onDisk({ extension: returning("left") });
+  const record = onDisk({ host: "h2", extension: returning("left") });
   const { world, check, finish } = startingHost(record);
   world.files.set("/next", file(1)).set("/last", file(2, 2));
   const device = "<disk type='file'><source file='/next'/><target dev='vdb'/></disk>";
