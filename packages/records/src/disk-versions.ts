@@ -6,7 +6,7 @@ import { childNamed, disksByTarget, leftDisks, parseXml, textOf, type WrittenDis
 import type { PromisedDisks } from "./ports.ts";
 import { type DiskVersion, rememberedMax } from "./record-extension.ts";
 import type { StateRecord } from "./state-record.ts";
-import { isNewDisk } from "./written-disks.ts";
+import { disksOf, isNewDisk } from "./written-disks.ts";
 
 export interface NextDisks {
   readonly xml: string;
@@ -22,18 +22,33 @@ export function isStated(promised: PromisedDisks | undefined, place: string): bo
   return places.includes(place) || (builtFile !== undefined && place.endsWith(`/${builtFile}`));
 }
 
-/** Returns the images that have the guest's last writes although its definition names others by now. */
-export function replacedImages({ disks, extension }: StateRecord): readonly string[] {
-  return disks.flatMap(({ source }) => extension?.diskVersions?.[source.place]?.latest ?? []);
+/** Returns the disks of the recorded definition that are to replace the images with the guest's last writes. */
+export function pendingMoves(record: StateRecord) {
+  const disks = disksOf(record.xml);
+  const versions = versionsAtStart(record, record.xml, disks);
+  return disks.flatMap(({ target, source: { place } }) => {
+    const { latest, is } = versions[place] ?? {};
+    const isRestored = is === "copy" && hasLeftByCommand(record.xml, target);
+    return latest === undefined || isRestored || disks.some(({ source }) => source.place === latest)
+      ? []
+      : { target, place, latest };
+  });
+}
+
+/** Adds the disks of a definition with which the guest is yet to run. */
+export function versionsAtStart(record: StateRecord, xml: string, disks: readonly WrittenDisk[]) {
+  return diskVersions(record, {
+    xml,
+    disks,
+    isOpened: (place) => !isNewDisk(record, place),
+    promised: () => undefined,
+  });
 }
 
 export function diskVersions(held: StateRecord | undefined, next: NextDisks): Record<string, DiskVersion> {
   if (held === undefined) return {};
   const versions = new Map(Object.entries(held.extension?.diskVersions ?? {}));
-  for (const before of held.disks) {
-    const after = next.disks.find(({ target }) => target === before.target);
-    if (after !== undefined) follow(versions, held, before, after, next);
-  }
+  for (const [before, after] of pairsOf(held.disks, next.disks)) follow(versions, held, before, after, next);
   const promised = versions.size === 0 ? undefined : next.promised();
   const entries = [...versions].flatMap(([place, version]) => {
     const isUsed = next.disks.some(({ source }) => source.place === place);
@@ -42,6 +57,17 @@ export function diskVersions(held: StateRecord | undefined, next: NextDisks): Re
     return [[place, isWithdrawn ? { ...version, is: "left" as const } : version] as const];
   });
   return Object.fromEntries(entries.slice(-rememberedMax));
+}
+
+/** Disks are matched by target. Those that have changed both target and image are matched in their order. */
+function pairsOf(before: readonly WrittenDisk[], after: readonly WrittenDisk[]) {
+  const isIn = (disks: readonly WrittenDisk[], { target, source }: WrittenDisk) =>
+    disks.some((disk) => disk.target === target || disk.source.place === source.place);
+  const added = after.filter((disk) => !isIn(before, disk));
+  return before.flatMap((disk) => {
+    const next = isIn(after, disk) ? after.find(({ target }) => target === disk.target) : added.shift();
+    return next === undefined ? [] : [[disk, next] as const];
+  });
 }
 
 function follow(
@@ -55,12 +81,18 @@ function follow(
   const hasRun = !isNewDisk(held, from);
   const latest = hasRun ? from : versions.get(from)?.latest;
   const isBeside = next.disks.some((disk) => disk !== after && disk.source.place === latest);
-  if (latest === undefined || isBeside || (from !== to && isOtherDevice(held.xml, next.xml, after.target))) return;
+  if (
+    latest === undefined ||
+    isBeside ||
+    (from !== to && isOtherDevice(serialOf(held.xml, before), serialOf(next.xml, after)))
+  )
+    return;
   if (!next.isOpened(to)) {
     if (from === to || before.backing.includes(to)) return;
-    const writtenMs = hasRun ? held.extension?.sizes?.[from]?.stoppedMs : versions.get(from)?.writtenMs;
+    const { writtenMs, hasSnapshot } = hasRun ? lastRunOn(held, before) : (versions.get(from) ?? {});
     const known = versions.get(to) ?? { is: "copy", latest };
-    if (to !== latest) versions.set(to, { ...known, ...(known.latest === latest && writtenMs && { writtenMs }) });
+    const facts = known.latest === latest && { ...(writtenMs && { writtenMs }), ...(hasSnapshot && { hasSnapshot }) };
+    if (to !== latest) versions.set(to, { ...known, ...facts });
     return;
   }
   for (const [place, version] of versions)
@@ -75,19 +107,25 @@ function follow(
   }
 }
 
+function lastRunOn({ extension }: StateRecord, { source, backing }: WrittenDisk) {
+  const hasSnapshot = extension?.bases?.some(({ path, isWritten }) => isWritten && backing.includes(path));
+  return { writtenMs: extension?.sizes?.[source.place]?.stoppedMs, hasSnapshot };
+}
+
 /** A restore, its undoing and a move to a pool choose the disk themselves, and no policy moves it afterward. */
 export function hasLeftByCommand(xml: string, target: string): boolean {
   const parse = parseXml(xml);
   return parse.ok && leftDisks(parse.root).some((left) => left.target === target);
 }
 
-/** `berth attach` can give a disk the target of a detached one, but gives it its own serial number. */
-function isOtherDevice(before: string, after: string, target: string): boolean {
-  const [earlier, later] = [before, after].map((xml) => {
-    const parse = parseXml(xml);
-    const disk = parse.ok ? disksByTarget(parse.root).get(target) : undefined;
-    const serial = disk && childNamed(disk, "serial");
-    return serial && textOf(serial);
-  });
-  return later !== undefined && later !== earlier;
+/** `berth attach` gives each disk a serial number, so a detach and an attach before the next start are no move. */
+function isOtherDevice(earlier: string | undefined, later: string | undefined): boolean {
+  return later !== earlier && later?.startsWith("berth-") === true;
+}
+
+function serialOf(xml: string, { target }: WrittenDisk): string | undefined {
+  const parse = parseXml(xml);
+  const disk = parse.ok ? disksByTarget(parse.root).get(target) : undefined;
+  const serial = disk && childNamed(disk, "serial");
+  return serial && textOf(serial);
 }

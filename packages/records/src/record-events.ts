@@ -9,7 +9,7 @@ import type { ReplicaKeeper } from "./replicas/replica-keeper.ts";
 import type { ReplicatedDisk } from "./replicas/replica-ports.ts";
 
 export interface RecordMachines {
-  readonly recorder: Pick<Recorder, "request" | "onArrived">;
+  readonly recorder: Pick<Recorder, "request" | "onArrived" | "onPolicyChanged">;
   readonly exchange: Pick<RecordExchange, "onPolicyChanged">;
   readonly renames: Pick<Renames, "follow">;
   readonly replicas: Pick<ReplicaKeeper<ReplicatedDisk>, "onPolicyChanged" | "onRecordChanged">;
@@ -59,8 +59,9 @@ export class RecordEvents {
   }
 
   /** @param changed the guests whose requirements may have changed. @default all */
-  onPolicyChanged(changed?: Iterable<GuestId>): void {
-    const { exchange, replicas, readiness } = this.#machines;
+  onPolicyChanged(changed?: readonly GuestId[]): void {
+    const { recorder, exchange, replicas, readiness } = this.#machines;
+    recorder.onPolicyChanged(changed);
     exchange.onPolicyChanged();
     replicas.onPolicyChanged();
     readiness.request(changed);

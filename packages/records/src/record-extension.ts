@@ -41,6 +41,8 @@ export interface DiskVersion {
   readonly latest: string;
   /** The modification time that `latest` had when the guest was stopped. */
   readonly writtenMs?: number;
+  /** `latest` is an overlay on another image that the guest has written, which is easily copied in its place. */
+  readonly hasSnapshot?: true;
 }
 
 /** libvirt's metadata of a guest's snapshots and backup checkpoints. */

@@ -4,7 +4,7 @@ import { RecordEvents } from "../src/record-events.ts";
 function setUp() {
   const machines = {
     renames: { follow: vi.fn() },
-    recorder: { request: vi.fn(), onArrived: vi.fn() },
+    recorder: { request: vi.fn(), onArrived: vi.fn(), onPolicyChanged: vi.fn() },
     exchange: { onPolicyChanged: vi.fn() },
     replicas: { onPolicyChanged: vi.fn(), onRecordChanged: vi.fn() },
     readiness: { request: vi.fn(), onGuestsChanged: vi.fn(), onPeerDown: vi.fn(), onProtocolNote: vi.fn() },

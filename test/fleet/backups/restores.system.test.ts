@@ -157,6 +157,17 @@ test("a guest keeps its backups when another tool moves its disk, and when it is
   await backups.berth("delete archive --disks --yes");
 });
 
+test("a guest is not restored while policy moves its disk, since an undo would return to the wrong image", async () => {
+  await adopt("notes", "notes");
+  await backups.berth("backup create notes");
+  await backups.site.sh("cp notes.qcow2 early.qcow2");
+  await backups.editPolicy("s|/notes.qcow2|/early.qcow2|");
+  await vi.waitFor(() => backups.onAll("grep -q early.qcow2 /var/lib/berth/definitions/notes.definition"), soon);
+  expect(await backups.refusal("restore notes --yes")).toContain(`from ${nasPath}/notes.qcow2 to ${nasPath}/early`);
+  await backups.editPolicy("s|/early.qcow2|/notes.qcow2|");
+  await backups.berth("delete notes --disks --yes");
+});
+
 test("a restore that has shut its guest down needs neither the backup storage nor the recovery key", async () => {
   await adopt("safe", "safe", tpm(), "uefi");
   await mark("safe", "old");

@@ -1,5 +1,6 @@
 /** Decides whether a restore can be undone, and whether a spare fleet's copy of a guest can be replaced. */
 
+import { pendingMoves } from "../disk-versions.ts";
 import { type FoundDisk, isFound, isSameDisk, sourceAt } from "../disks.ts";
 import { knownPlaces } from "../former-disks.ts";
 import type { LastRestore } from "../record-extension.ts";
@@ -52,6 +53,8 @@ export function undoObstacle(facts: UndoFacts): string | undefined {
   for (const [target, place] of Object.entries(restored))
     if (!record.disks.some((disk) => disk.target === target) || !knownPlaces(record).includes(place))
       return `its disk ${target} is no longer the restored one`;
+  const move = pendingMoves(former).find(({ target }) => targets.includes(target));
+  if (move !== undefined) return `it had last written to ${move.latest}, but policy had given it ${move.place}`;
   for (const image of writtenImages(former, targets)) {
     const { path } = image;
     const [here, thenMs] = [found.get(path), modifiedMs[path] ?? former.extension?.sizes?.[path]?.stoppedMs];

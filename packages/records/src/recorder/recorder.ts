@@ -137,6 +137,14 @@ export class Recorder {
     this.request(guest);
   }
 
+  /** Policy may have followed a guest to its new image, which changes no definition. */
+  onPolicyChanged(changed: readonly GuestId[] = this.#ports.records.guests): void {
+    for (const guest of changed) {
+      const versions = this.#ports.records.get(guest)?.extension?.diskVersions;
+      if (versions && Object.values(versions).some(({ is }) => is === "stated")) this.onPolicyApplied(guest);
+    }
+  }
+
   /**
    * Schedules recordings for guests that were adopted, migrated to this host or started manually.
    * @param active the guests that the protocol has just been told are running or paused

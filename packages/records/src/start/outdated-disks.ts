@@ -1,7 +1,7 @@
 /** Keeps a guest off an image that policy gives it, but that lacks its last writes. */
 
 import { versionHost } from "@berth/claims";
-import { diskVersions, hasLeftByCommand, isStated } from "../disk-versions.ts";
+import { hasLeftByCommand, isStated, versionsAtStart } from "../disk-versions.ts";
 import { type FileStamp, type FoundDisk, isSameImage, sourceAt } from "../disks.ts";
 import type { BasePorts, DiskPorts, PolicyPorts } from "../ports.ts";
 import type { DiskVersion } from "../record-extension.ts";
@@ -22,17 +22,18 @@ export function* outdatedDisk(
   beside: readonly string[] = [],
 ): Task<CopyObstacle | undefined> {
   const disks = disksOf(xml);
-  const isOpened = (place: string) => !isNewDisk(record, place);
-  if (record === undefined || disks.every(({ source }) => isOpened(source.place))) return undefined;
-  const promised = ports.promisedDisks(record.guest, record);
-  const versions = diskVersions(record, { xml, disks, isOpened, promised: () => promised });
+  if (record === undefined || !disks.some(({ source }) => isNewDisk(record, source.place))) return undefined;
+  const versions = versionsAtStart(record, xml, disks);
   const present = new Set([...beside, ...disks.flatMap(({ source, backing }) => [source.place, ...backing])]);
   for (const { target, source } of disks) {
     const { place } = source;
     const version = versions[place];
-    if (version === undefined || present.has(version.latest) || hasLeftByCommand(xml, target)) continue;
-    // Only an operator's own edit or revert leads to these images.
-    if (version.is === "stated" || (version.is === "copy" && !isStated(promised, place))) continue;
+    if (version === undefined || present.has(version.latest)) continue;
+    // A revert may return to the image of an internal snapshot, and a restore or `virsh edit` may choose any new one.
+    if (version.is === "stated" && record.extension?.history?.revertsTo.includes(place)) continue;
+    const isByPolicy = () =>
+      !hasLeftByCommand(xml, target) && isStated(ports.promisedDisks(record.guest, record), place);
+    if (version.is === "copy" && !isByPolicy()) continue;
     const latest = record.disks.find((disk) => disk.source.place === version.latest)?.source;
     const [here, there] = yield* ports.inspectDisks([source, latest ?? sourceAt(version.latest)]);
     const problem = yield* problemOf(ports, record, version, here as FoundDisk, there as FoundDisk);
@@ -45,15 +46,18 @@ export function* outdatedDisk(
 function* problemOf(
   ports: OutdatedDiskPorts,
   record: StateRecord,
-  { is, latest, writtenMs }: DiskVersion,
+  { is, latest, writtenMs, hasSnapshot }: DiskVersion,
   here: FoundDisk,
   there: FoundDisk,
 ): Task<string | undefined> {
+  const trustsTime = is === "copy" && !hasSnapshot;
   // Other checks report a disk that is missing, and a device has no time by which to judge a new copy.
-  if (here.status.is !== "present" || isSameImage(here, there) || (is === "copy" && here.stamp === undefined))
+  if (here.status.is !== "present" || isSameImage(here, there) || (trustsTime && here.stamp === undefined))
     return undefined;
-  const last = `the guest last wrote to ${latest}`;
-  const remedy = "name that one in the policy, or copy it again";
+  const last = `the guest last wrote to ${hasSnapshot ? "the snapshot overlay " : ""}${latest}`;
+  const remedy = hasSnapshot
+    ? "undo the change of the policy, and delete its snapshots before you copy the disk"
+    : "name that one in the policy, or copy it again";
   // Whatever an empty mount point or another host's local storage has at that path says nothing about the image.
   const isAway =
     there.status.is === "unknown" ||
@@ -62,13 +66,13 @@ function* problemOf(
   if (isAway || there.status.is === "missing") {
     if (here.stamp !== undefined && writtenMs !== undefined && isOlder(here.stamp, writtenMs))
       return `is outdated: ${last} after this file was made; bring that one back`;
-    const isProven = is === "copy" && writtenMs !== undefined;
+    const isProven = trustsTime && writtenMs !== undefined;
     return isAway && !isProven ? `may be outdated: ${last}, whose storage is missing here; bring that back` : undefined;
   }
   if (here.stamp === undefined || there.stamp === undefined)
-    return is === "copy" ? undefined : `may be outdated: ${last}; name that one in the policy`;
+    return trustsTime ? undefined : `may be outdated: ${last}; undo the change of the policy`;
   const [isEarlier, isSameSize] = [isOlder(here.stamp, there.stamp.modifiedMs), here.stamp.bytes === there.stamp.bytes];
-  if (is === "copy" ? !isEarlier : isSameSize && here.stamp.modifiedMs === there.stamp.modifiedMs) return undefined;
+  if (trustsTime ? !isEarlier : isSameSize && here.stamp.modifiedMs === there.stamp.modifiedMs) return undefined;
   // The times prove no more: `touch` makes an original look copied back, and two servers' clocks can differ.
   const digests = isSameSize ? yield* all([here, there].map(({ path = "" }) => ports.imageDigest(path))) : [];
   const [one, other] = digests;

@@ -9,6 +9,7 @@ import {
 import type { FoundDisk } from "../../src/disks.ts";
 import type { RecordExtension } from "../../src/record-extension.ts";
 import { disk, record, uuid } from "../start/fixtures.ts";
+import { definition } from "../start/starting-host.ts";
 
 const note = { job: "job", disks: { vda: "/new" } };
 const former = { host: "h1", places: ["/old"] };
@@ -91,6 +92,10 @@ describe("the undoing of a restore", () => {
     ["its disk vda is no longer the restored one", restored([disk("/other")])],
     ["its disk vda is no longer the restored one", restored([disk("/new", { target: "vdb" })])],
     ["its backing image /template is missing", onChangedBase("vda")],
+    [
+      "it had last written to /old, but policy had given it /stale",
+      { former: record({ disks: [disk("/old")], xml: definition("/stale") }) },
+    ],
     ["web has used /old", { users: new Map([["/old", "web"]]) }],
     ["/old is missing", { found: new Map() }],
     ["/old is missing", at(missing)],

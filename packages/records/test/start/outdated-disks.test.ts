@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { diskVersions, replacedImages } from "../../src/disk-versions.ts";
+import { diskVersions, pendingMoves } from "../../src/disk-versions.ts";
 import type { FoundDisk } from "../../src/disks.ts";
 import type { RecordExtension } from "../../src/record-extension.ts";
 import { unopenedImages } from "../../src/recorder/unopened-images.ts";
@@ -47,9 +47,22 @@ test.each([
   expect(versions.map(([place, { is, latest }]) => `${place} ${is} ${latest}`).join()).toBe(expected);
 });
 
-test("the image with the last writes is known while the definition names another", () => {
-  expect(replacedImages(recordAfter("run b b, home a a"))).toEqual(["/b"]);
-  expect(replacedImages(recordAfter("run b b"))).toEqual([]);
+test("a move is pending while the definition names another image than the one with the last writes", () => {
+  const movesTo = (steps: string, xml: string) => pendingMoves({ ...recordAfter(steps), xml });
+  const back = [{ target: "vda", place: "/a", latest: "/b" }];
+  expect(movesTo("run b b, home a a", definition("/a"))).toEqual(back);
+  expect(movesTo("run b b", definition("/a"))).toEqual(back);
+  expect(movesTo("run b b", definition("/b"))).toEqual([]);
+  expect(movesTo("run b b", movedDefinition("/restored", "/b"))).toEqual([]);
+});
+
+test.each([
+  ["", { "/a": { is: "left", latest: "/b" } }],
+  ["<serial>berth-vdc</serial>", {}],
+])("a disk is followed to another target, unless `berth attach` has added it: %j", (serial, expected) => {
+  const xml = definition("/b").replace("vda", "vdc").replace("</disk>", `${serial}$&`);
+  const next = { xml, disks: [disk("/b", { target: "vdc" })], isOpened: () => true, promised: () => promising("/b") };
+  expect(diskVersions(onDisk({ disks: [disk("/a")] }), next)).toEqual(expected);
 });
 
 const file = (modifiedMs: number, bytes = 1) => ({
@@ -74,7 +87,11 @@ interface Start {
 /** The guest last wrote to /last, and is to start on /next. */
 function startOn(next: FoundDisk, last: FoundDisk, start: Start) {
   const { extension, digests = [], xml, stated = "/next", host = "h2" } = start;
-  const record = onDisk({ host, disks: [disk("/last")], extension: { mounts: { "/last": "/nas" }, ...extension } });
+  const record = onDisk({
+    host,
+    disks: [disk("/last", { backing: ["/base"] })],
+    extension: { mounts: { "/last": "/nas" }, ...extension },
+  });
   const { world, check, finish } = startingHost(record);
   world.files
     .set("/next", { ...next, ids: [...next.ids, "next"] })
@@ -85,7 +102,8 @@ function startOn(next: FoundDisk, last: FoundDisk, start: Start) {
 }
 
 const stopped = { extension: { sizes: { "/last": size(5_500) } } };
-const otherDevice = definition("/next").replace("</disk>", "<serial>new</serial>$&");
+const snapshotted = { extension: { bases: [{ path: "/base", shared: false, ids: [], isWritten: true as const }] } };
+const otherDevice = definition("/next").replace("</disk>", "<serial>berth-vda</serial>$&");
 
 test.each<[string, FoundDisk, FoundDisk, Start, RegExp]>([
   ["made after the last write", file(6_000), file(5_500), {}, /^$/],
@@ -96,6 +114,8 @@ test.each<[string, FoundDisk, FoundDisk, Start, RegExp]>([
   ["that an operator has chosen with virsh", file(4_000), file(5_500), { stated: "/last" }, /^$/],
   ["that a restore has made", file(4_000), file(5_500), { xml: movedDefinition("/next", "/last") }, /^$/],
   ["that is another device with the same target", file(4_000), file(5_500), { xml: otherDevice }, /^$/],
+  ["of the image below a snapshot", file(6_000, 2), file(5_500), snapshotted, /the snapshot overlay \/last/],
+  ["of a snapshot's overlay", file(5_500), file(5_500), snapshotted, /^$/],
   ["that is a device", device("x"), file(5_500), {}, /^$/],
   ["of a device", file(4_000), device("x"), {}, /^$/],
   ["made too early, whose original was deleted", file(4_000), deleted, stopped, /is outdated/],
@@ -105,6 +125,7 @@ test.each<[string, FoundDisk, FoundDisk, Start, RegExp]>([
   expect(startOn(next, last, start)).toMatch(obstacle);
 });
 
+const history = { packed: "x", revertsTo: ["/next"] };
 const returning = (is: "left" | "stated") => ({ diskVersions: { "/next": { is, latest: "/last" } } });
 
 test.each<[string, FoundDisk, FoundDisk, Start, RegExp]>([
@@ -128,7 +149,16 @@ test.each<[string, FoundDisk, FoundDisk, Start, RegExp]>([
     /storage is missing/,
   ],
   ["beside the copy", file(1), file(2), { xml: definition("/last", "/next") }, /^$/],
-  ["that policy has always named", file(1), file(2), { extension: returning("stated") }, /^$/],
+  ["that policy has always named", file(1), file(2, 2), { extension: returning("stated") }, /is outdated/],
+  ["by a revert", file(1), file(2, 2), { extension: { ...returning("stated"), history } }, /^$/],
+  [
+    "that has a snapshot, by a rollback",
+    file(1),
+    file(2, 2),
+    { extension: { ...returning("left"), history } },
+    /is outdated/,
+  ],
+  ["by the undoing of a restore", file(1), file(2, 2), { xml: movedDefinition("/next", "/restored") }, /is outdated/],
 ])("a guest returns or not to an original %s", (_, next, last, start, obstacle) => {
   expect(startOn(next, last, { extension: returning("left"), ...start })).toMatch(obstacle);
 });

@@ -19,12 +19,15 @@ import { isSharedPath } from "@berth/host-policy/shared-path";
 import { formatBytes } from "@berth/model";
 import type { BackedUpDisk } from "@berth/records/backups/catalog";
 import { hasNewerFirmware, presentTargets } from "@berth/records/backups/restore-rules";
+import { isStated, pendingMoves } from "@berth/records/disk-versions";
+import type { StoredRecord } from "@berth/records/state-record";
 import { idOf } from "@berth/records/state-record";
 import { uuidIn } from "@berth/records/written-disks";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { Pool } from "@berth/runtime/config/pool";
 import { imageFiles } from "@berth/storage";
 import { BackupImages, readImageAsAnyUser } from "@berth/storage/backups";
+import { promisedDisks } from "../../storage/records/promised-disks.ts";
 import { requireSpace, withinReserve } from "../shared/free-space.ts";
 import { planCreation } from "../shared/job-files.ts";
 import { requireSafeShutdown } from "../shared/shutdown-check.ts";
@@ -64,6 +67,19 @@ interface Destination extends BackedUpDisk {
   readonly element: XmlElement | undefined;
 }
 
+/** The restore would keep the image that the definition names, and its undoing would return to that one. */
+async function requireNoMove({ deps, guest }: Subject, record: StoredRecord): Promise<void> {
+  const promise = deps.policy.promises.get(guest);
+  for (const { target, place, latest } of pendingMoves(record)) {
+    if (promise === undefined || !isStated(promisedDisks(promise, record), place)) continue;
+    const [there] = await inspect(deps, [record.disks.find(({ source }) => source.place === latest)?.source ?? latest]);
+    if (there?.status.is === "present")
+      throw refusal(
+        `policy moves the disk ${target} of ${guest} from ${latest} to ${place}; complete that with a start, or undo it in the policy`,
+      );
+  }
+}
+
 export async function restore(subject: Subject, task: TaskOf<"restore">): Promise<PlannedTask> {
   const { deps, guest } = subject;
   const { mode, id, ifLost = false, isRefresh = false } = task;
@@ -78,6 +94,7 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
     return loss.restores;
   };
   if (isRefresh) await requireUntouchedCopy(subject, backup);
+  else if (record !== undefined && !ifLost) await requireNoMove(subject, record);
   const restores = ifLost ? await lossNow() : "everything";
   const keepsFirmware = ifLost && hasNewerFirmware(record, backup);
   const destinations = restores === "everything" ? await destinationsOf(subject, task, opened, present) : [];

@@ -1,6 +1,6 @@
 import type { GuestId, HostId } from "@berth/claims";
 import { guestWord } from "@berth/model";
-import { replacedImages } from "@berth/records/disk-versions";
+import { pendingMoves } from "@berth/records/disk-versions";
 import { type Deletion, deleteFiles, hasRunAgain } from "@berth/records/jobs/storage/file-deletion";
 import { diskHost, readImage } from "@berth/storage";
 import { z } from "zod";
@@ -45,7 +45,7 @@ export async function deleteDisks(
   const record = deps.records.get(guest);
   for (const place of confirmed === undefined ? await formerImages(deps, guest) : []) {
     const why =
-      record && replacedImages(record).includes(place)
+      record && pendingMoves(record).some(({ latest }) => latest === place)
         ? `it has the last writes of ${guest}, which was given another image since`
         : `${guest} no longer uses it`;
     if (!paths.includes(place) && !kept.has(place)) kept.set(place, why);

@@ -2,7 +2,7 @@
 
 import { type GuestId, versionHost } from "@berth/claims";
 import { type Backup, GuestBackups } from "@berth/records/backups/catalog";
-import { replacedImages } from "@berth/records/disk-versions";
+import { pendingMoves } from "@berth/records/disk-versions";
 import type { FormerGuestItem } from "../../status/items/backup-items.ts";
 import { promisedGuests } from "../backups/guest-identity.ts";
 import { guestHosts, inspect, refusal, type TaskDependencies } from "../shared/task-context.ts";
@@ -42,7 +42,7 @@ export async function listFormerGuests(deps: TaskDependencies): Promise<readonly
     if (present.has(id)) continue;
     const disks = guest?.record ? await remainingDisks(deps, guest.record) : (guest?.disks ?? []);
     if (disks.length === 0 && last === undefined) continue;
-    const replaced = guest?.record && disks.length > 0 ? replacedImages(guest.record) : [];
+    const replaced = guest?.record && disks.length > 0 ? pendingMoves(guest.record).map(({ latest }) => latest) : [];
     const found = replaced.length === 0 ? [] : await inspect(deps, replaced);
     items.push({
       name: lastName,

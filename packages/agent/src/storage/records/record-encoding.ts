@@ -57,7 +57,12 @@ const extensionSchema: z.ZodType<RecordExtension & { readonly sizesOf?: string }
   diskVersions: z
     .record(
       text,
-      z.object({ is: z.enum(["copy", "stated", "left"]), latest: text, writtenMs: z.number().exactOptional() }),
+      z.object({
+        is: z.enum(["copy", "stated", "left"]),
+        latest: text,
+        writtenMs: z.number().exactOptional(),
+        hasSnapshot: flag,
+      }),
     )
     .exactOptional(),
   switching: z

@@ -101,6 +101,10 @@ export class StateRecorder implements Service {
     this.machine.onPolicyApplied(guest);
   }
 
+  onPolicyChanged(changed?: readonly GuestId[]): void {
+    this.machine.onPolicyChanged(changed);
+  }
+
   onArrived(guest: GuestId): void {
     this.machine.onArrived(guest);
   }
