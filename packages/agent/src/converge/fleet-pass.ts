@@ -89,9 +89,12 @@ export class FleetPass {
       this.#awaited(policy),
     );
     await rounds.run(policy.promises);
-    // The record must show that policy has added a withheld disk, or no later policy would remove it on another host.
-    for (const { name, pending } of rounds.reports)
-      if (pending.some(({ tag }) => tag === awaitedDiskTag)) this.#deps.recorder.onPolicyApplied(name);
+    // Another host applies only changes to the recorded policy, so that must be there, and must show a withheld disk.
+    for (const { name, pending } of rounds.reports) {
+      const record = views.get(name)?.owned === true ? this.#deps.records.get(name) : undefined;
+      const lacksPolicy = record !== undefined && record.policy === undefined && record.disks.length > 0;
+      if (lacksPolicy || pending.some(({ tag }) => tag === awaitedDiskTag)) this.#deps.recorder.onPolicyApplied(name);
+    }
     await this.#diskClaims.reportReleases(view.guests);
     const promises = rounds.reports.map((report) => withReason(report, views.get(report.name)));
     return {
