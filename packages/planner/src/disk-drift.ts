@@ -92,7 +92,11 @@ export function keptImages(wanted: XmlElement, before: XmlElement | undefined, i
     if (image === undefined) continue;
     kept.set(target, image);
     const what = imageDifference(disk, image.current);
-    if (what !== undefined) drift.push({ what: `${target} ${what}`, remedy: specRemedy });
+    const base = belowSnapshots(image.current).at(-1);
+    const remedy = base
+      ? `state ${describeSource(base)}, and delete the snapshots before you move the disk`
+      : specRemedy;
+    if (what !== undefined) drift.push({ what: `${target} ${what}`, remedy });
   }
   // An ejected installer is usually deleted soon afterward, and a guest does not start without the medium in its drive.
   const [media, earlierMedia] = [drivesOf(inactive), before && drivesOf(before)];
@@ -164,10 +168,19 @@ function keptImage(
   if (earlier === undefined) return { current, hasMoved: !sameSource(wanted, current) };
   if (stated === undefined) {
     // Policy now names the current image, or one of its backing images, which lacks the latest writes.
-    return usesImage(current, wanted) ? { current, hasMoved: true } : undefined;
+    return usesImage(current, wanted) || leavesSnapshot(current, before, wanted)
+      ? { current, hasMoved: true }
+      : undefined;
   }
   if (!sameSource(stated, current)) return { current, hasMoved: true };
   return sameImage(stated, wanted) ? { current, hasMoved: false } : undefined;
+}
+
+/** Whether policy moves the image below a snapshot of Berth's, and so would leave the writes in the overlay behind. */
+function leavesSnapshot(current: XmlElement, before: XmlElement | undefined, wanted: XmlElement): boolean {
+  const nameOf = (disk: XmlElement) => describeSource(disk).split("/").at(-1);
+  const namesOverlay = (before !== undefined && sameSource(before, current)) || nameOf(wanted) === nameOf(current);
+  return belowSnapshots(current).length > 0 && !namesOverlay;
 }
 
 /**

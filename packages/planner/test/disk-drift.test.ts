@@ -313,3 +313,28 @@ describe("a disk from a tag", () => {
     expect(targets(model)).toEqual([]);
   });
 });
+
+describe("a disk with an overlay of `berth snapshot`", () => {
+  const own = file("/hdd/g-vdb.s1.qcow2", "qcow2", backedBy("/hdd/data.img"));
+
+  test("stays on it while policy moves the image below, again and again", () => {
+    const model = movedTo(own);
+    for (const path of ["/ssd/data.img", "/nvme/data.img"]) {
+      const [, second] = converge(model, policy(file(path)));
+      expect(second.drift).toMatchObject([{ remedy: expect.stringContaining("state /hdd/data.img, and delete") }]);
+      expectNextStartOn(model, own);
+    }
+    expect(converge(model, policy(original))[1].drift).toBeUndefined();
+    expectNextStartOn(model, own);
+  });
+
+  test.each([
+    ["names the overlay in another directory", original, file("/ssd/g-vdb.s1.qcow2", "qcow2")],
+    ["has named the overlay itself", own, file("/ssd/flat.qcow2", "qcow2")],
+  ])("moves if policy %s", (_, before, moved) => {
+    const model = movedTo(own);
+    converge(model, policy(before));
+    converge(model, policy(moved));
+    expectNextStartOn(model, moved);
+  });
+});

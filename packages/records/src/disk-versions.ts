@@ -59,13 +59,20 @@ export function diskVersions(held: StateRecord | undefined, next: NextDisks): Re
   return Object.fromEntries(entries.slice(-rememberedMax));
 }
 
-/** Disks are matched by target. Those that have changed both target and image are matched in their order. */
+/**
+ * Disks are matched by target. One that has changed both its target and its image is recognized by its file name, or by
+ * its position if no disk has kept its target, as after a change of the bus.
+ */
 function pairsOf(before: readonly WrittenDisk[], after: readonly WrittenDisk[]) {
   const isIn = (disks: readonly WrittenDisk[], { target, source }: WrittenDisk) =>
     disks.some((disk) => disk.target === target || disk.source.place === source.place);
+  const nameOf = ({ source }: WrittenDisk) => source.place.split("/").at(-1);
   const added = after.filter((disk) => !isIn(before, disk));
-  return before.flatMap((disk) => {
-    const next = isIn(after, disk) ? after.find(({ target }) => target === disk.target) : added.shift();
+  const isRenumbered = !before.some(({ target }) => after.some((disk) => disk.target === target));
+  return before.flatMap((disk, index) => {
+    const next = isIn(after, disk)
+      ? after.find(({ target }) => target === disk.target)
+      : added.find((each) => (isRenumbered ? each === after[index] : nameOf(each) === nameOf(disk)));
     return next === undefined ? [] : [[disk, next] as const];
   });
 }

@@ -56,8 +56,8 @@ function* problemOf(
     return undefined;
   const last = `the guest last wrote to ${hasSnapshot ? "the snapshot overlay " : ""}${latest}`;
   const remedy = hasSnapshot
-    ? "undo the change of the policy, and delete its snapshots before you copy the disk"
-    : "name that one in the policy, or copy it again";
+    ? "name that overlay in the policy, with its format"
+    : "name that one in the policy, or repeat the copy if this is one";
   // Whatever an empty mount point or another host's local storage has at that path says nothing about the image.
   const isAway =
     there.status.is === "unknown" ||
@@ -70,7 +70,7 @@ function* problemOf(
     return isAway && !isProven ? `may be outdated: ${last}, whose storage is missing here; bring that back` : undefined;
   }
   if (here.stamp === undefined || there.stamp === undefined)
-    return trustsTime ? undefined : `may be outdated: ${last}; undo the change of the policy`;
+    return trustsTime ? undefined : `may be outdated: ${last}; name that one in the policy`;
   const [isEarlier, isSameSize] = [isOlder(here.stamp, there.stamp.modifiedMs), here.stamp.bytes === there.stamp.bytes];
   if (trustsTime ? !isEarlier : isSameSize && here.stamp.modifiedMs === there.stamp.modifiedMs) return undefined;
   // The times prove no more: `touch` makes an original look copied back, and two servers' clocks can differ.

@@ -93,7 +93,7 @@ export interface StartVerdict {
   readonly remedy?: string;
   /** The start would write to another guest's data, which is not disposable even if this guest's is. */
   readonly harmsAnother?: boolean;
-  /** Not even an operator can waive the obstacle. */
+  /** No permission that an operator has given waives the obstacle. */
   readonly isFinal?: boolean;
 }
 
@@ -444,9 +444,12 @@ export class StartCheck {
     const overlays = verdict.overlays?.filter(
       ({ path, target }) => !isFormerDiskOfAnother(ports, guest, path, baseAt(target)),
     );
+    // An operator who has asked for a newer overlay has not agreed to an outdated or incomplete image.
+    const lacksOverlay = this.acceptanceOf(guest)?.usesOverlay && !overlays?.length && !ports.isDisposable(guest);
     return {
       ...(overlays && { overlays }),
       obstacle: withheld?.why ?? obstacle,
+      ...(incomplete && lacksOverlay && { isFinal: true }),
       ...(harm && { harmsAnother: true }),
       ...(harm?.remedy !== undefined && { remedy: harm.remedy, isFinal: true }),
       ...(withheld && { remedy: withheld.remedy }),

@@ -171,3 +171,29 @@ test("an outdated original is neither attached nor changed by a command", () => 
   expect(finish(check.addedDiskObstacle("db1", device))?.why).toContain("is outdated");
   expect(finish(check.commandObstacle("db1", definition("/next"), "change"))).toContain("is outdated");
 });
+
+test.each([
+  [true, /is outdated.*`berth accept-data db1` on/],
+  [false, /^$/],
+])("only a permission without `--overlay` starts a guest on an outdated image: %s", (usesOverlay, refusal) => {
+  const { world, check, finish } = startingHost(onDisk({ host: "h2", extension: returning("left") }));
+  world.files.set("/next", file(1)).set("/last", file(2, 2));
+  check.accept("db1", "ann", usesOverlay);
+  let why = "";
+  try {
+    check.enforce("db1", finish(check.checkChain("db1", definition("/next"))));
+  } catch (error) {
+    why = String(error);
+  }
+  expect(why).toMatch(refusal);
+});
+
+test.each([
+  ["/other/data", ["/vm/data"]],
+  ["/vm/unrelated", []],
+])("a further disk with a new target is the same one only if it has the same file name: %s", (place, left) => {
+  const [first, second] = [disk("/a"), disk("/vm/data", { target: "vdb" })];
+  const disks = [first, disk(place, { target: "vdc" })];
+  const next = { xml: definition(), disks, isOpened: () => true, promised: () => promising("/a", place) };
+  expect(Object.keys(diskVersions(onDisk({ disks: [first, second] }), next))).toEqual(left);
+});
