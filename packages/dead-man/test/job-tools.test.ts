@@ -9,13 +9,20 @@ import { hasJobTools, JobToolList, killJobTools } from "../src/job-tools.ts";
 import { replaceTmpfsFile } from "../src/tmpfs-file.ts";
 import { FeederFiles } from "../src/watchdog/feeder-files.ts";
 
+/** A process can be reaped at any moment, so only the read itself shows whether it exists. */
+function runs(pid: number): boolean {
+  try {
+    return !/\) Z /.test(readFileSync(`/proc/${pid}/stat`, "utf8"));
+  } catch {
+    return false;
+  }
+}
+
 /** Starts a shell in a process group of its own, with a child. */
 async function startGroup() {
   const shell = spawn("sh", ["-c", "sleep 600 & echo $!; wait"], { detached: true });
   const pid = shell.pid as number;
   const child = Number((await once(shell.stdout, "data"))[0]);
-  const runs = (each: number) =>
-    existsSync(`/proc/${each}`) && !/\) Z /.test(readFileSync(`/proc/${each}/stat`, "utf8"));
   onTestFinished(() => void (runs(child) && process.kill(-pid, "SIGKILL")));
   return { pid, running: () => [pid, child].filter(runs).length };
 }
