@@ -243,15 +243,17 @@ export async function realPath(path: string, host: DiskHost): Promise<string | u
 /**
  * Whether two paths on different mounts are the same entry of the same directory. A clone of a file system has the same
  * inode numbers and times, so only a file that is created beside one path and appears beside the other can show that.
+ * Undefined if a path cannot be resolved, or its storage does not respond.
  */
-export async function isSameEntry(one: string, other: string, host: DiskHost): Promise<boolean> {
+export async function isSameEntry(one: string, other: string, host: DiskHost): Promise<boolean | undefined> {
   const [here, there] = await Promise.all([realPath(one, host), realPath(other, host)]);
-  if (here === undefined || there === undefined || basename(here) !== basename(there)) return false;
+  if (here === undefined || there === undefined) return undefined;
+  if (basename(here) !== basename(there)) return false;
   const name = `.berth-probe-${randomUUID()}`;
   const script = 'set -C; : > "$1" || exit; [ -e "$2" ] && echo same; rm -f -- "$1"';
   const paths = [here, there].map((path) => join(dirname(path), name));
   const output = await runProbe(mountPointOf(here, host), ["sh", "-c", script, probeName, ...paths]);
-  return output !== undefined && output.stdout.length > 0;
+  return output && output.stdout.length > 0;
 }
 
 /** qcow2 stores the backing file's name in the first cluster, directly after the header extensions. */

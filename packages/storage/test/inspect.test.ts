@@ -134,6 +134,6 @@ it("tells a second path to a directory entry from a file of the same name and in
   symlinkSync(at("one"), at("again"));
   const others = ["again/disk", "two/disk", "again/beside", "again/gone"];
   const results = await Promise.all(others.map((name) => isSameEntry(at("one/disk"), at(name), diskHost())));
-  expect(results).toEqual([true, false, false, false]);
+  expect(results).toEqual([true, false, false, undefined]);
   expect(readdirSync(at("one")).toSorted()).toEqual(["beside", "disk"]);
 });

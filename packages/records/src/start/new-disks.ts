@@ -10,8 +10,8 @@ export interface LinkPorts extends Pick<DiskPorts, "inspectDisks"> {
   readonly records: Pick<RecordStore, "pathsWithInode">;
   /** Undefined if the path cannot be resolved. Absent where there are no links. */
   realPath?(path: string): Task<string | undefined>;
-  /** Whether the paths are one entry of one directory, even if they are on different mounts. */
-  isSameEntry?(one: string, other: string): Task<boolean>;
+  /** Whether the paths are one entry of one directory, even on different mounts. Undefined without an answer. */
+  isSameEntry?(one: string, other: string): Task<boolean | undefined>;
 }
 
 /** The paths that were found, or the image that could not be examined. */
@@ -42,8 +42,11 @@ export function* aliasesOf(ports: LinkPorts, record: StateRecord | undefined, pa
     const other = found[index];
     // Two mounts of one share have different device numbers, and can give its server different names.
     const mayBeSame = here?.shared === true && other?.shared === true && here.inode === other.inode;
-    if (isSameImage(here, other) || (mayBeSame && ports.isSameEntry && (yield* ports.isSameEntry(path, each))))
-      aliases.add(each);
+    const isSame =
+      isSameImage(here, other) ||
+      (mayBeSame && ports.isSameEntry !== undefined && (yield* ports.isSameEntry(path, each)));
+    if (isSame === undefined) return { unreadable: each };
+    if (isSame) aliases.add(each);
   }
   return [...aliases];
 }

@@ -52,7 +52,7 @@ function* problemOf(
 ): Task<string | undefined> {
   const trustsTime = is === "copy" && !hasSnapshot;
   // Other checks report a disk that is missing, and a device has no time by which to judge a new copy.
-  if (here.status.is !== "present" || isSameImage(here, there) || (trustsTime && here.stamp === undefined))
+  if (here.status.is === "missing" || isSameImage(here, there) || (trustsTime && here.stamp === undefined))
     return undefined;
   const last = `the guest last wrote to ${hasSnapshot ? "the snapshot overlay " : ""}${latest}`;
   const remedy = hasSnapshot

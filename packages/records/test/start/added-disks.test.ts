@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { addedDiskObstacle, foreignDisk, withheldDisk } from "../../src/start/added-disks.ts";
 import { baseOfAnother } from "../../src/start/base-of-another.ts";
 import { overlaysOf } from "../../src/start/chain-check.ts";
+import { aliasesOf } from "../../src/start/new-disks.ts";
 import type { StoredRecord } from "../../src/state-record.ts";
 import { immediately } from "../../src/task.ts";
 import { plainPolicy, storeOf } from "../identity/fixed-ports.ts";
@@ -274,4 +275,19 @@ test.each<[string, World, RegExp, RegExp]>([
 
 test("a disk that policy has withdrawn is not withheld", () => {
   expect(judge({ planned: ["/a"], isCut: true }).forecast).toBeUndefined();
+});
+
+test.each([
+  [true, ["/b", "/again"]],
+  [false, ["/b"]],
+  [undefined, { unreadable: "/again" }],
+])("a file with the same inode on a second mount is judged by the probe: %s", (answer, aliases) => {
+  const found = ({ place }: { place: string }) => ({ shared: true, ids: [], path: place, device: place, inode: "7" });
+  const ports = {
+    records: { pathsWithInode: () => ["/again"] },
+    realPath: (path: string) => immediately(() => path),
+    inspectDisks: (sources: readonly { place: string }[]) => immediately(() => sources.map(found)),
+    isSameEntry: () => immediately(() => answer),
+  };
+  expect(startingHost().finish(aliasesOf(ports as never, undefined, "/b"))).toEqual(aliases);
 });

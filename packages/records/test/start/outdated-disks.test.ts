@@ -136,6 +136,7 @@ test.each<[string, FoundDisk, FoundDisk, Start, RegExp]>([
   ["touched, while the copy has grown", file(3), file(2, 2), { digests: ["x", "x"] }, /other content/],
   ["not hashed yet", file(3), file(2), { digests: ["x"] }, /still being compared/],
   ["that is a device", device("x"), file(2), {}, /may be outdated/],
+  ["that the agent may not examine", { ...present("x"), status: { is: "denied" } }, file(2), {}, /may be outdated/],
   ["whose copy does not respond", file(1), silent, {}, /storage is missing/],
   ["whose copy is unmounted", file(1), unmounted, {}, /storage is missing/],
   ["whose copy was deleted", file(1), deleted, {}, /^$/],
