@@ -2,6 +2,7 @@ export * from "./diagnostic.ts";
 export * from "./doctor-domains.ts";
 export * from "./environment-promise.ts";
 export * from "./environment-type.ts";
+export * from "./file-name.ts";
 export * from "./guest-attributes.ts";
 export * from "./observed.ts";
 export * from "./outcome.ts";

@@ -4,6 +4,7 @@
  * images before the comparison, and the difference is reported as drift. Only a change of that disk's source in policy
  * moves the disk.
  */
+
 import {
   backingChain,
   childNamed,
@@ -28,6 +29,7 @@ import {
   withLayoutOf,
   type XmlElement,
 } from "@berth/domain-xml";
+import { fileName } from "@berth/model";
 import type { PolicyDrift } from "./plan-types.ts";
 
 export interface KeptImages {
@@ -178,7 +180,7 @@ function keptImage(
 
 /** Whether policy moves the image below a snapshot of Berth's, and so would leave the writes in the overlay behind. */
 function leavesSnapshot(current: XmlElement, before: XmlElement | undefined, wanted: XmlElement): boolean {
-  const nameOf = (disk: XmlElement) => describeSource(disk).split("/").at(-1);
+  const nameOf = (disk: XmlElement) => fileName(describeSource(disk));
   const namesOverlay = (before !== undefined && sameSource(before, current)) || nameOf(wanted) === nameOf(current);
   return belowSnapshots(current).length > 0 && !namesOverlay;
 }

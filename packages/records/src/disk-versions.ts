@@ -2,7 +2,9 @@
  * Follows each disk from image to image, so that a start can tell which image has the guest's last writes. Policy names
  * a disk by a path, and so can name an original that the guest has left, or a copy that was made too early.
  */
+
 import { childNamed, disksByTarget, leftDisks, parseXml, textOf, type WrittenDisk } from "@berth/domain-xml";
+import { fileName } from "@berth/model";
 import type { PromisedDisks } from "./ports.ts";
 import { type DiskVersion, rememberedMax } from "./record-extension.ts";
 import type { StateRecord } from "./state-record.ts";
@@ -66,7 +68,7 @@ export function diskVersions(held: StateRecord | undefined, next: NextDisks): Re
 function pairsOf(before: readonly WrittenDisk[], after: readonly WrittenDisk[]) {
   const isIn = (disks: readonly WrittenDisk[], { target, source }: WrittenDisk) =>
     disks.some((disk) => disk.target === target || disk.source.place === source.place);
-  const nameOf = ({ source }: WrittenDisk) => source.place.split("/").at(-1);
+  const nameOf = ({ source }: WrittenDisk) => fileName(source.place);
   const added = after.filter((disk) => !isIn(before, disk));
   const isRenumbered = !before.some(({ target }) => after.some((disk) => disk.target === target));
   return before.flatMap((disk, index) => {

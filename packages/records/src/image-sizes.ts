@@ -1,4 +1,5 @@
 /** The sizes that a guest's image files had while it ran, against which a start recognizes an incomplete copy. */
+import { fileName } from "@berth/model";
 import type { FileStamp } from "./disks.ts";
 import type { RecordedSize } from "./record-extension.ts";
 import type { StateRecord } from "./state-record.ts";
@@ -48,9 +49,8 @@ export function recordedSize(
   target?: string,
 ): RecordedSize | undefined {
   const sizes = record?.extension?.sizes;
-  const nameOf = (path: string) => path.slice(path.lastIndexOf("/") + 1);
   const moved = () =>
-    record?.disks.find((disk) => disk.target === target && nameOf(disk.source.place) === nameOf(place));
+    record?.disks.find((disk) => disk.target === target && fileName(disk.source.place) === fileName(place));
   return sizes && (sizes[place] ?? sizes[moved()?.source.place ?? ""]);
 }
 

@@ -2,6 +2,7 @@
 
 import { type GuestId, versionHost } from "@berth/claims";
 import type { WrittenDisk } from "@berth/domain-xml";
+import { fileName } from "@berth/model";
 import { type FoundDisk, isSameImage, sourceAt } from "../disks.ts";
 import type { BasePorts, DiskPorts } from "../ports.ts";
 import type { StateRecord, StoredRecord } from "../state-record.ts";
@@ -174,10 +175,6 @@ function* newerOverlays(
       : [],
   );
   return found.filter((_, index) => !unused.some((each) => isSameImage(each, inspected[left.length + index])));
-}
-
-function fileName(path: string): string {
-  return path.slice(path.lastIndexOf("/") + 1);
 }
 
 function* pathsOf(ports: ChainPorts, disks: readonly WrittenDisk[]): Task<Set<string>> {

@@ -1,7 +1,7 @@
 /** Adds a guest from an OVA. Its promise is made from the hardware that the OVA states, and from no XML of virt-v2v. */
 import { displayDevices, driveDevice, guestMac, nicDevice, writeInline } from "@berth/domain-xml";
 import { stoppedOf } from "@berth/fleet/membership/stops";
-import { formatBytes, guestWord } from "@berth/model";
+import { fileName, formatBytes, guestWord } from "@berth/model";
 import * as z from "zod";
 import { type NewGuest, newGuestFields, panicDevice } from "../../converge/new-guest-schema.ts";
 import type { TaskPlan } from "../../guests/guest-calls.ts";
@@ -17,7 +17,7 @@ import { poolHost } from "../volumes/pools.ts";
 
 const { name, hostClass, pool, network } = newGuestFields.shape;
 
-export const nameOfOva = (path: string) => path.slice(path.lastIndexOf("/") + 1).replace(/\.ova$/i, "");
+export const nameOfOva = (path: string) => fileName(path).replace(/\.ova$/i, "");
 
 const request = z
   .strictObject({
