@@ -13,7 +13,7 @@ import type { EventLog } from "./events/event-log.ts";
 import type { ObservedDomains } from "./observed-domains.ts";
 import type { Ownership } from "./ownership.ts";
 
-/** Events to higher layers. Delivery is synchronous; all subscriptions are in `daemon/services.ts`. */
+/** Events to higher layers. Delivery is synchronous; all subscriptions are in `daemon/subscriptions.ts`. */
 export interface HostEvents {
   /** The protocol requests an action. The result must be delivered in a later turn of the event loop. */
   action: [Action];

@@ -1,4 +1,4 @@
-/** A service calls only services that were built before it, and reports upwards through the events in `subscribe`. */
+/** A service calls only services that were built before it, and reports upwards through the events in `subscriptions.ts`. */
 
 import { EventEmitter } from "node:events";
 import { join } from "node:path";
@@ -7,10 +7,8 @@ import type { DeadManLink } from "@berth/dead-man/dead-man-link";
 import type { StandbyLink } from "@berth/dead-man/standby/standby-link";
 import type { HypervisorOpener } from "@berth/drivers/driver-table";
 import type { RecordStore } from "@berth/fleet/store/record-store";
-import { recordsAcquiredDisk } from "@berth/host-policy/start-resources";
 import type { HostKey } from "@berth/p2p/identity/host-key";
 import { ReadinessCheck } from "@berth/records/readiness/readiness-check";
-import { RecordEvents } from "@berth/records/record-events";
 import type { AgentLog } from "@berth/runtime/process/agent-log";
 import { ImageDigests } from "@berth/storage";
 import { BackupScheduler } from "../commands/backups/backup-scheduler.ts";
@@ -92,6 +90,7 @@ import { StoreProber } from "../storage/store-prober.ts";
 import { agentCalls } from "./agent-calls.ts";
 import { ServiceGroup } from "./service-group.ts";
 import { StandbyBriefing } from "./standby-briefing.ts";
+import { subscribe } from "./subscriptions.ts";
 
 export interface Resources extends Pick<HostContext, "config" | "agent" | "home" | "clock" | "network"> {
   readonly key: HostKey;
@@ -110,9 +109,9 @@ export interface Resources extends Pick<HostContext, "config" | "agent" | "home"
 }
 
 export type Services = ReturnType<typeof createServices>;
+export type BuiltServices = ReturnType<typeof buildServices>;
 
-/** @param source the snapshot of all services, against which operator commands are validated */
-export function createServices(resources: Resources, source: SnapshotSource) {
+function buildServices(resources: Resources, source: SnapshotSource) {
   const base = withStatus(withGuests(withFleet(withState(resources))));
   const maintenance = new MaintenanceCheck(base, source);
   const load = new FleetLoad(base);
@@ -121,6 +120,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     load,
     loadSampler: new LoadSampler(base),
     consoles: new Consoles(base),
+    maintenance,
     operations: new Operations({ ...base, maintenance, load }, source),
     notifier: new Notifier(base, source),
     policySigning: new PolicySigning(base, source),
@@ -130,25 +130,17 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   const services = { ...commands, jobs: createJobServices(commands, source) };
   const volumes = new VolumeReconciler(services);
   services.replication.volumes = volumes;
-  for (const event of ["policy-changed", "record-changed"] as const)
-    services.events.on(event, () => volumes.onGuestsChanged());
   const [backupScheduler, hostBackups] = [new BackupScheduler(services), new HostBackups(services)];
-  for (const event of ["policy-changed", "record-changed", "settings-changed"] as const)
-    services.events.on(event, () => hostBackups.onChanged());
+  return { ...services, volumes, backupScheduler, hostBackups, formerNames: new FormerNames(services) };
+}
+
+/** @param source the snapshot of all services, against which operator commands are validated */
+export function createServices(resources: Resources, source: SnapshotSource) {
+  const services = buildServices(resources, source);
   subscribe(services);
-  subscribeRecords(services);
-  subscribeEndings(services);
-  const formerNames = new FormerNames(services);
-  services.events.on("record-changed", (guest) => formerNames.check(guest));
-  services.events.on("settings-changed", () => {
-    services.notifier.onSettingsChanged();
-    services.policyService.submitSoon();
-    services.spaceMonitor.refresh();
-  });
-  subscribeGuestMonitors(services);
-  // The standby takes over before a failed agent has exited, and then reports that no step of a job runs here.
-  services.events.on("fatal", () => services.jobs.engine.stop());
-  const { policyService, guests, reconciler, recordExchange, recorder, rollout, moves, operations } = services;
+  const { volumes, backupScheduler, hostBackups, formerNames } = services;
+  const { policyService, guests, reconciler, recordExchange, recorder, rollout, moves, operations, maintenance } =
+    services;
   const { lag, health, diskSpace, rollbacks, peerStatus } = services;
   // Policy starts before the guests: it may name hypervisors that the first poll must include.
   const working = [policyService, guests, reconciler, recordExchange, recorder, rollout, moves];
@@ -201,7 +193,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     ...peerStatus.services,
   ]);
   // Membership starts before the other services and stops after them, without a time limit for its writes.
-  return { ...services, backupScheduler, group, membershipGroup: new ServiceGroup([services.membership]) };
+  return { ...services, group, membershipGroup: new ServiceGroup([services.membership]) };
 }
 
 function withState(resources: Resources) {
@@ -321,141 +313,4 @@ function withStatus(base: ReturnType<typeof withGuests>) {
   const drawbacks = new DrawbackMonitor({ ...base, ...monitors });
   const deps = { ...base, ...monitors, ports, drawbacks, health: new HealthMonitor({ ...base, ...monitors }) };
   return { ...deps, peerStatus: new PeerStatus(deps, new OwnStatus(deps), base.membership, base.protocol) };
-}
-
-function subscribe(services: ReturnType<typeof withStatus> & { readonly operations: Operations }): void {
-  const { events, eventLog, network, policy, policyService, reconciler, recorder, guests, moves, readiness } = services;
-  const isAdopted = (guest: string) =>
-    services.domains.byName.get(guest)?.state === "running" && services.records.get(guest)?.policy === undefined;
-  services.leaseWorker.on("report", () => services.protocol.handle({ kind: "wake" }));
-  events.on("action", (action) => guests.execute(action));
-  events.on("protocol-note", (note) => {
-    eventLog.write(note);
-    moves.onProtocolEvent(note);
-    if (note.code === "CLAIMED") services.health.awaitArming();
-    // Only a convergence run notes the policy of an adopted guest, without which no later change can be told from drift.
-    if (note.code === "CLAIMED" && isAdopted(note.guest ?? "")) reconciler.request();
-    // A deleted guest can be undefined only after its release.
-    if (note.code === "RELEASED" && policy.promises.get(note.guest ?? "")?.state === "delete") reconciler.request();
-  });
-  events.on("persisted", (records) => {
-    for (const record of records) if (record.kind === "config") network.setFenceMs(record.value.profile.fenceMs);
-  });
-  events.on("domain-event", (event) => {
-    guests.onDomainEvent(event);
-    // A host that has just become a cloud guest's manager converges it immediately.
-    if (event.change === "resumed" && policy.isManaged(event.domain)) reconciler.request();
-  });
-  events.on("frozen-guests-changed", (frozen) => guests.onFrozenGuests(frozen));
-  events.on("frozen-guests-changed", (frozen) => services.fencing.onFrozenGuests(frozen));
-  events.on("domains-polled", () => recorder.onPolled());
-  events.on("dead-man-polled", (surrendered) => recorder.machine.beforeSurrender(surrendered));
-  events.on("dead-man-polled", (surrendered) => services.pinnedWrites.onSurrendered(surrendered));
-  events.on("record-changed", (guest) => {
-    const { mode, acquiresDisks = false, disks = [] } = policy.guests.get(guest) ?? {};
-    const hasNewDisk = mode === "quorum" && !acquiresDisks && recordsAcquiredDisk(services.records.get(guest));
-    // The next claim must not ask for a disk that has gone to another guest.
-    const hasLostDisk = disks.length > (services.records.get(guest)?.disks.length ?? disks.length);
-    // The record may change which guest a promise means.
-    const { formerNames, displaced, isReturning } = services.records.get(guest)?.extension ?? {};
-    const isShared = (formerNames ?? displaced) !== undefined || services.startCheck.isSuccessor(guest);
-    if (policy.needsDefinition(guest) || hasNewDisk || hasLostDisk || isShared || policyService.claimsPools)
-      policyService.submitSoon();
-    // A failure is repeated, and reported, by the guest's next start or command.
-    if (isReturning) services.preparer.redefine(guest).catch(() => {});
-  });
-  events.on("hypervisors-changed", () => policyService.submit());
-  events.on("definitions-changed", () => policyService.submitSoon());
-  // A restarted libvirtd may have lost state, such as which networks were active.
-  events.on("hypervisors-reachable", () => reconciler.request());
-  events.on("promised-guests-changed", () => guests.updateCapacity());
-  events.on("policy-changed", () => reconciler.onPolicyChanged());
-  events.on("attempt-failed", (guest, host, why) => services.drawbacks.onFailure(guest, host, why));
-  events.on("store-obstacles", (obstacles) => readiness.onStoreObstacles(obstacles));
-  for (const event of [
-    "promised-guests-changed",
-    "policy-changed",
-    "record-changed",
-    "domain-event",
-    "hypervisors-changed",
-  ] as const)
-    events.on(event, () => services.stores.request());
-  events.on("internal-command", (command) => services.operations.execute(command));
-  eventLog.listen((event) => {
-    services.peerStatus.eventFeed.add(event);
-    services.guestHealth.onActivity();
-  });
-  network.onNotice((_from, { kind }) => {
-    if (kind === "journal") services.guestHealth.onActivity();
-  });
-}
-
-function subscribeRecords(services: ReturnType<typeof withStatus>): void {
-  const { events, network, recorder, recordExchange, replicas, readiness } = services;
-  const { renames } = recordExchange.machine;
-  const machines = new RecordEvents({ recorder, exchange: recordExchange.machine, renames, replicas, readiness });
-  events.on("persisted", (records) => machines.onPersisted(records));
-  events.on("protocol-note", (note) => {
-    if (note.code === "QUORUM_RESET") services.rebuild.onQuorumReset();
-    machines.onProtocolNote(note);
-  });
-  events.on("rebuild-changed", () => {
-    services.policyService.submit();
-    readiness.request();
-  });
-  events.on("domain-event", ({ domain }) => machines.onLifecycleEvent(domain));
-  events.on("domain-changed", (guest, isMerged) => {
-    if (isMerged) recorder.machine.onMerged(guest);
-    machines.onDefinitionChanged(guest);
-  });
-  events.on("record-changed", (guest) => machines.onRecordChanged(guest));
-  for (const event of ["record-changed", "job-changed"] as const)
-    events.on(event, (guest) => services.switchWatches.update(guest));
-  events.on("promised-guests-changed", () => machines.onPromisedGuestsChanged());
-  events.on("policy-changed", (changed) => machines.onPolicyChanged(changed));
-  events.on("hypervisors-changed", () => machines.onHypervisorsChanged());
-  network.onPeerDown(({ host }) => machines.onPeerDown(host));
-  const localStates = services.localStates.machine;
-  events.on("local-states-changed", (guests) => readiness.request(guests));
-  events.on("domain-event", ({ domain }) => localStates.request([domain]));
-  events.on("domain-changed", (guest) => localStates.request([guest]));
-  events.on("domains-polled", () => localStates.onPolled(services.domains.byName));
-  events.on("policy-changed", () => localStates.request(services.domains.byName.keys()));
-}
-
-function subscribeEndings(services: ReturnType<typeof withStatus>): void {
-  const { events, formerGuests, startCheck, drawbacks, guests } = services;
-  events.on("promised-guests-changed", () => {
-    // The protocol gets the new promises after this event. Report the names that they take, and those that they free.
-    formerGuests.report();
-    queueMicrotask(() => formerGuests.report());
-  });
-  events.on("policy-changed", (changed) => {
-    for (const guest of changed ?? services.domains.byName.keys())
-      if (services.domains.byName.get(guest)?.state === "running") startCheck.checkRunning(guest);
-  });
-  events.on("record-changed", (guest) => formerGuests.report([guest]));
-  events.on("protocol-note", ({ code, guest }) => {
-    if (code !== "GUEST_DELETED" || guest === undefined) return;
-    for (const each of [startCheck, drawbacks, guests]) each.onDeleted(guest);
-  });
-}
-
-function subscribeGuestMonitors({ events, protocol, guestNetworks, agentWatch }: ReturnType<typeof withStatus>): void {
-  events.on("domains-polled", () => {
-    guestNetworks.onPolled();
-    agentWatch.onPolled();
-  });
-  events.on("domain-event", ({ domain, change }) => {
-    if (change !== "defined") agentWatch.onInterrupted(domain);
-    if (change === "resumed") guestNetworks.onRestarted(domain);
-  });
-  events.on("frozen-guests-changed", (frozen) => {
-    for (const guest of frozen) agentWatch.onInterrupted(guest);
-  });
-  events.on("guest-signal", (guest, signal) => {
-    agentWatch.onRebooted(guest);
-    if (signal === "rebooted") guestNetworks.onRestarted(guest);
-    else protocol.handle({ kind: "guest-fault", guest, fault: signal });
-  });
 }
