@@ -52,8 +52,8 @@ function* problemOf(
 ): Task<string | undefined> {
   const trustsTime = is === "copy" && !hasSnapshot;
   // Other checks report a disk that is missing, and a device has no time by which to judge a new copy.
-  if (here.status.is === "missing" || isSameImage(here, there) || (trustsTime && here.stamp === undefined))
-    return undefined;
+  const isTimeless = here.status.is === "present" && here.stamp === undefined;
+  if (here.status.is === "missing" || isSameImage(here, there) || (trustsTime && isTimeless)) return undefined;
   const last = `the guest last wrote to ${hasSnapshot ? "the snapshot overlay " : ""}${latest}`;
   const remedy = hasSnapshot
     ? "name that overlay in the policy, with its format"
@@ -66,9 +66,11 @@ function* problemOf(
   if (isAway || there.status.is === "missing") {
     if (here.stamp !== undefined && writtenMs !== undefined && isOlder(here.stamp, writtenMs))
       return `is outdated: ${last} after this file was made; bring that one back`;
-    const isProven = trustsTime && writtenMs !== undefined;
+    const isProven = trustsTime && writtenMs !== undefined && here.stamp !== undefined;
     return isAway && !isProven ? `may be outdated: ${last}, whose storage is missing here; bring that back` : undefined;
   }
+  if (here.status.is !== "present" || there.status.is !== "present")
+    return `may be outdated: ${last}, and the agent cannot examine both; let it read their directories`;
   if (here.stamp === undefined || there.stamp === undefined)
     return trustsTime ? undefined : `may be outdated: ${last}; name that one in the policy`;
   const [isEarlier, isSameSize] = [isOlder(here.stamp, there.stamp.modifiedMs), here.stamp.bytes === there.stamp.bytes];

@@ -101,6 +101,7 @@ function startOn(next: FoundDisk, last: FoundDisk, start: Start) {
   return finish(check.checkChain("db1", xml ?? definition("/next"))).obstacle ?? "";
 }
 
+const denied: FoundDisk = { ...present("x"), status: { is: "denied" } };
 const stopped = { extension: { sizes: { "/last": size(5_500) } } };
 const snapshotted = { extension: { bases: [{ path: "/base", shared: false, ids: [], isWritten: true as const }] } };
 const otherDevice = definition("/next").replace("</disk>", "<serial>berth-vda</serial>$&");
@@ -117,6 +118,11 @@ test.each<[string, FoundDisk, FoundDisk, Start, RegExp]>([
   ["of the image below a snapshot", file(6_000, 2), file(5_500), snapshotted, /the snapshot overlay \/last/],
   ["of a snapshot's overlay", file(5_500), file(5_500), snapshotted, /^$/],
   ["that is a device", device("x"), file(5_500), {}, /^$/],
+  ["that the agent may not examine", denied, file(5_500), {}, /cannot examine both/],
+  ["that does not respond", silent, file(5_500), {}, /cannot examine both/],
+  ["whose original the agent may not examine", file(6_000), denied, {}, /cannot examine both/],
+  ["that cannot be examined, whose original is unmounted", denied, unmounted, stopped, /storage is missing/],
+  ["that cannot be examined, whose original was deleted", denied, deleted, stopped, /^$/],
   ["of a device", file(4_000), device("x"), {}, /^$/],
   ["made too early, whose original was deleted", file(4_000), deleted, stopped, /is outdated/],
   ["made in time, whose original is unmounted", file(6_000), unmounted, stopped, /^$/],
@@ -136,7 +142,7 @@ test.each<[string, FoundDisk, FoundDisk, Start, RegExp]>([
   ["touched, while the copy has grown", file(3), file(2, 2), { digests: ["x", "x"] }, /other content/],
   ["not hashed yet", file(3), file(2), { digests: ["x"] }, /still being compared/],
   ["that is a device", device("x"), file(2), {}, /may be outdated/],
-  ["that the agent may not examine", { ...present("x"), status: { is: "denied" } }, file(2), {}, /may be outdated/],
+  ["that the agent may not examine", denied, file(2), {}, /may be outdated/],
   ["whose copy does not respond", file(1), silent, {}, /storage is missing/],
   ["whose copy is unmounted", file(1), unmounted, {}, /storage is missing/],
   ["whose copy was deleted", file(1), deleted, {}, /^$/],
