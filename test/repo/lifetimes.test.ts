@@ -43,7 +43,7 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
   "promised name": `
     agent#promisedBefore deletions#deletions promises#everPromised record:deletions record:promised`,
   failures: `host-guests#startFailures`,
-  "accepted data": `start-check#accepted`,
+  "accepted data": `waivers#accepted`,
   stop: `record:stops stop-orders#changedAdverts stop-orders#changedOrders stop-orders#commanded stop-orders#newest stop-orders#orders`,
   placement: `record:last-runs`,
   "state record": `
@@ -82,7 +82,7 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     recorder#incomplete recorder#inputs recorder#merged recorder#origins recorder#problems recorder#watches
     recording-gate#active recording-gate#awaited recording-gate#failedStarts recording-gate#surrendered
     rejoiner#problems rejoiner#running replica-keeper#cleared replica-keeper#observing replica-keeper#promoting
-    replica-keeper#watched run-details#queries standby-guests#listed start-check#overlaidUntilMs start-check#refused
+    replica-keeper#watched run-details#queries standby-guests#listed data-forecast#overlaidUntilMs data-forecast#refused
     start-check#reverting state-recorder#aboutToCommit stop-commands#pending store-prober#guests vacancy#tookMs
     switch-watches switch-watches#unconfirmed work-queue#dirty`,
   "under no name": `

@@ -1,5 +1,5 @@
 import type { GuestId, StartObstacle } from "@berth/claims";
-import type { DataObstacle } from "../start/start-check.ts";
+import type { DataObstacle } from "../start/data-forecast.ts";
 import type { StateRecord } from "../state-record.ts";
 
 /** Something that a guest's definition requires and this host lacks. */

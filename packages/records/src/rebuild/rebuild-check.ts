@@ -4,14 +4,10 @@ import { isVolumeFor } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
 import { reasonOf } from "@berth/model/reason-of";
 import { sourceAt } from "../disks.ts";
+import type { StartCheckPorts } from "../start/check-ports.ts";
+import type { DataObstacle } from "../start/data-forecast.ts";
 import { firmwareNames } from "../start/firmware.ts";
-import {
-  type Acquire,
-  type DataObstacle,
-  StartCheck,
-  type StartCheckPorts,
-  type StartVerdict,
-} from "../start/start-check.ts";
+import { type Acquire, StartCheck, type StartVerdict } from "../start/start-check.ts";
 import { type RecordedDisk, type StoredRecord, storageOf } from "../state-record.ts";
 import { attempt, type Task } from "../task.ts";
 import { compareVersions } from "./rebuild.ts";

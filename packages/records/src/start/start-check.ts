@@ -1,21 +1,11 @@
-/** Checks a start against the guest's state record, for the agent, manual starts and the readiness check alike. */
+/** Checks a start against the guest's state record, for the agent and for manual starts alike. */
 
-import {
-  endsWith,
-  type GuestId,
-  type HostId,
-  isRecordCurrent,
-  type StateVersion,
-  type SwitchBarrier,
-  switchBarrierSuffix,
-  versionHost,
-} from "@berth/claims";
+import { endsWith, type GuestId, type HostId, isRecordCurrent, type StateVersion } from "@berth/claims";
 import type { Identified } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
 import { guestsNamed, guestsOfUuid, type KnownGuest } from "../identity/known-guests.ts";
 import { formerGuests, type Meaning, meaningOf, meantRecord } from "../identity/promise-meaning.ts";
 import { hasRequiredRecord } from "../identity/required-record.ts";
-import type { BasePorts, DiskPorts } from "../ports.ts";
 import { Refusal } from "../refusal.ts";
 import { type ShareObstacle, shareObstacle } from "../shares.ts";
 import type { StateRecord, StoredRecord } from "../state-record.ts";
@@ -24,65 +14,23 @@ import { attempt, type Task, unwrap } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { type AddedDiskObstacle, addedDiskObstacle, withheldDisk } from "./added-disks.ts";
 import type { BaseObstacle } from "./base-check.ts";
-import { baseOfAnother, type DependentPorts, isFormerDiskOfAnother } from "./base-of-another.ts";
-import { type ChainPorts, checkChain, isAboveRecord, isBarrier, type Overlay } from "./chain-check.ts";
-import { dataFault, dataObstacle, type StartFacts } from "./data-check.ts";
-import { type DiskMoves, diskMoves } from "./disk-moves.ts";
+import { baseOfAnother, isFormerDiskOfAnother } from "./base-of-another.ts";
+import { checkChain, isAboveRecord, isBarrier, type Overlay } from "./chain-check.ts";
+import type { StartCheckPorts } from "./check-ports.ts";
+import { dataObstacle, type StartFacts } from "./data-check.ts";
+import { DataForecast, type DataObstacle } from "./data-forecast.ts";
 import { commandObstacle, type DiskUse } from "./disk-uses.ts";
 import { type FormerOverlay, formerOverlayOn } from "./former-bases.ts";
-import { identityObstacle } from "./identity-check.ts";
+import { movesOf, staleMetadata, stateElsewhere, unclearIdentity, unrecordedSwitch } from "./guest-obstacles.ts";
 import { imageObstacle, recordToStart } from "./image-check.ts";
-import { type LeftoverPorts, type Leftovers, leftoversOf } from "./leftovers.ts";
-import { type MetadataPorts, metadataObstacle } from "./metadata-check.ts";
-import { outdatedCopy } from "./outdated-copy.ts";
+import { type Leftovers, leftoversOf } from "./leftovers.ts";
 import { withFlatCopies } from "./received-disks.ts";
-import { awaitHome, awaitRecords, type WaitPorts } from "./record-waits.ts";
-import { type FactPorts, gatherFacts, receivedFor, type Subject } from "./start-facts.ts";
-import { isInForce, switchObstacle } from "./switch-check.ts";
-
-export interface StartCheckPorts
-  extends WaitPorts,
-    MetadataPorts,
-    Pick<BasePorts, "guest">,
-    ChainPorts,
-    FactPorts,
-    Pick<DiskPorts, "readImage">,
-    LeftoverPorts {
-  readonly records: WaitPorts["records"] &
-    ChainPorts["records"] &
-    MetadataPorts["records"] &
-    LeftoverPorts["records"] &
-    DependentPorts["records"];
-
-  readonly localStates: { obstacles(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, string>> };
-
-  /** The definition that policy states for the guest, if any. */
-  statedXml(guest: GuestId): string | undefined;
-  isDisposable(guest: GuestId): boolean;
-
-  /** Absent where no dead-man can see a guest's disks. */
-  readonly barriers?: {
-    /** Returns the barriers beside the record's images, by image. One that cannot be read is undefined. */
-    read(record: StateRecord): Task<ReadonlyMap<string, SwitchBarrier | undefined>>;
-    remove(image: string): Task;
-  };
-
-  /** An operator has accepted other data, so the guest's readiness may have changed. */
-  onAccepted(guest: GuestId): void;
-}
+import { awaitHome, awaitRecords } from "./record-waits.ts";
+import { gatherFacts, receivedFor, type Subject } from "./start-facts.ts";
+import { type Acceptance, Waivers } from "./waivers.ts";
 
 /** Makes a definition's disks available, since an inactive volume cannot be inspected. */
 export type Acquire = (xml: string) => Task;
-
-export interface DataObstacle {
-  readonly why: string;
-  /** The disk, backing image or shared directory that `why` is about. */
-  readonly source?: string | undefined;
-  /** Whether the storage did not respond, so that the data may still be there. */
-  readonly isUnknown: boolean;
-  /** Set if the data is in a shared directory, which a live migration does not copy. */
-  readonly isShare?: true;
-}
 
 export interface StartVerdict {
   /** Why the start would not use the state that the guest last wrote. */
@@ -97,39 +45,19 @@ export interface StartVerdict {
   readonly isFinal?: boolean;
 }
 
-/** An operator's permission to start from other data. The next start consumes it. */
-interface Acceptance {
-  readonly operator: string;
-  readonly usesOverlay: boolean;
-  readonly untilMs: number;
-}
-
-/** A definition on which a start has found an incomplete image, with the texts from which it was made. */
-interface RefusedDefinition {
-  readonly xml: string;
-  readonly recorded: string | undefined;
-  readonly stated: string | undefined;
-  readonly untilMs: number;
-}
-
-/** Lifetime of an unused permission, since the circumstances for which it was given may change. */
-const acceptanceMs = 10 * 60_000;
-/** For this long after a refused start, the readiness check also reads directories for overlays, or images' tables. */
-const refusalWatchMs = 10 * 60_000;
-
 export class StartCheck {
   /** The barrier of each revert that libvirt is executing. Its start, which counts as a manual one, passes it. */
   readonly reverting = new Map<GuestId, string>();
   readonly #ports: StartCheckPorts;
-  readonly #accepted = new Map<GuestId, Acceptance>();
-  /** Until when the readiness check looks for overlays and barriers of a guest, because a start here has found one. */
-  readonly #overlaidUntilMs = new Map<GuestId, number>();
-  readonly #refused = new Map<GuestId, RefusedDefinition>();
+  readonly #waivers: Waivers;
+  readonly #forecast: DataForecast;
   /** The starts, by their `acquire`, that may have activated disks themselves. */
   readonly #begun = new WeakSet<Acquire>();
 
   constructor(ports: StartCheckPorts) {
     this.#ports = ports;
+    this.#waivers = new Waivers(ports);
+    this.#forecast = new DataForecast(ports, this.#waivers);
   }
 
   /** Undefined if the guest never ran, or if the record belongs to an earlier guest of that name. */
@@ -201,26 +129,27 @@ export class StartCheck {
       : ((yield* gatherFacts(this.#ports, [{ record }]))[0]?.bases ?? []);
   }
 
-  /** Checks the guest's shared directories for the readiness check and for live migrations. */
-  *shareObstacle(guest: GuestId): Task<ShareObstacle | undefined> {
-    const record = this.waiver(guest) === undefined ? this.recordOf(guest) : undefined;
-    return record && (yield* shareObstacle(this.#ports, record));
+  /** Checks the guest's shared directories for a live migration. */
+  shareObstacle(guest: GuestId): Task<ShareObstacle | undefined> {
+    return this.#forecast.shareObstacle(guest);
+  }
+
+  dataObstacles(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, DataObstacle>> {
+    return this.#forecast.obstacles(guests);
   }
 
   accept(guest: GuestId, operator: string, usesOverlay: boolean): void {
-    this.#accepted.set(guest, { operator, usesOverlay, untilMs: this.#ports.nowMs() + acceptanceMs });
+    this.#waivers.accept(guest, operator, usesOverlay);
     this.#ports.onAccepted(guest);
   }
 
   acceptanceOf(guest: GuestId): Acceptance | undefined {
-    const acceptance = this.#accepted.get(guest);
-    return acceptance !== undefined && acceptance.untilMs > this.#ports.nowMs() ? acceptance : undefined;
+    return this.#waivers.acceptanceOf(guest);
   }
 
   onStarted(guest: GuestId): void {
-    this.#accepted.delete(guest);
-    this.#overlaidUntilMs.delete(guest);
-    this.#refused.delete(guest);
+    this.#waivers.endAcceptance(guest);
+    this.#forecast.onStarted(guest);
   }
 
   /** Warns if a new policy describes an earlier guest of a running one's name, since no start reveals that. */
@@ -233,14 +162,11 @@ export class StartCheck {
   }
 
   onDeleted(guest: GuestId): void {
-    if (endsWith("accepted data", "deletion")) this.#accepted.delete(guest);
+    if (endsWith("accepted data", "deletion")) this.#waivers.endAcceptance(guest);
   }
 
-  /** Returns why the guest may start from data other than what it last wrote, or undefined if it may not. */
   waiver(guest: GuestId): string | undefined {
-    if (this.#ports.isDisposable(guest)) return "its data is disposable";
-    const acceptance = this.acceptanceOf(guest);
-    return acceptance && `${acceptance.operator} accepted other data`;
+    return this.#waivers.reasonFor(guest);
   }
 
   awaitsRestore(guest: GuestId, required: StateVersion | undefined): boolean {
@@ -254,7 +180,7 @@ export class StartCheck {
     const waiver = harmsAnother && this.acceptanceOf(guest) === undefined ? undefined : this.waiver(guest);
     if (waiver === undefined || isFinal || overlays.some(isBarrier)) {
       if (remedy !== undefined) throw new Refusal(`${obstacle}; ${remedy}`);
-      if (overlays.length > 0) this.#overlaidUntilMs.set(guest, this.#ports.nowMs() + refusalWatchMs);
+      if (overlays.length > 0) this.#forecast.onOverlayFound(guest);
       if (overlays.some(isBarrier)) throw new Refusal(`${obstacle}; see \`berth get jobs\``);
       // A peer may have a newer record, which the previous owner sent but never got into the register.
       this.#ports.recordExchange.request([guest]);
@@ -278,107 +204,13 @@ export class StartCheck {
     return { epoch, serial, host };
   }
 
-  /** Returns the guests' data obstacles for the readiness check. Costs one child process per mount. */
-  *dataObstacles(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, DataObstacle>> {
-    const records = guests.flatMap((guest) => (this.waiver(guest) === undefined && this.recordOf(guest)) || []);
-    const recorded = yield* gatherFacts(
-      this.#ports,
-      records.map((record) => ({ record })),
-    );
-    const blocked = recorded.filter((facts) => dataObstacle({ ...facts, isForecast: true }) !== undefined);
-    const moved = yield* gatherFacts(
-      this.#ports,
-      blocked.flatMap(({ record }) => {
-        const moves = this.#movesOf(record, record.xml);
-        return moves === undefined ? [] : [{ record, moves }];
-      }),
-    );
-    const decisive = new Map([...blocked, ...moved].map((facts) => [facts.record.guest, facts]));
-    const obstacles = new Map<GuestId, DataObstacle>(
-      [...decisive].flatMap(([guest, facts]) => {
-        const fault = dataFault({ ...facts, isForecast: true });
-        const isUnknown = facts.disks.some(({ status }) => status.is === "unknown") || fault?.isUnknown === true;
-        return fault === undefined ? [] : [[guest, { ...fault, isUnknown }]];
-      }),
-    );
-    for (const record of records) {
-      const { guest } = record;
-      const share = yield* this.shareObstacle(guest);
-      if (share !== undefined && !(share.isUnknown && obstacles.has(guest))) obstacles.set(guest, share);
-      const why = outdatedCopy(record, record.xml);
-      if (why !== undefined) obstacles.set(guest, { why, isUnknown: false });
-    }
-    const unrecorded = guests.filter((each) => this.waiver(each) === undefined && this.recordOf(each) === undefined);
-    for (const [guest, why] of yield* this.#stateElsewhere(unrecorded)) obstacles.set(guest, { why, isUnknown: false });
-    for (const guest of guests) {
-      const why = this.#identityObstacle(guest, true);
-      if (why !== undefined) obstacles.set(guest, { why, isUnknown: false });
-    }
-    // Skip the metadata check on the owner: it may be activating the disks now, and its start has made that check.
-    for (const guest of guests) {
-      const why = obstacles.has(guest) ? undefined : this.#metadataObstacle(guest);
-      if (why !== undefined && this.#ports.guest(guest)?.owned !== true)
-        obstacles.set(guest, { why, isUnknown: false });
-    }
-    for (const { record, starting } of recorded) {
-      if (obstacles.has(record.guest) || record.extension?.off !== undefined) continue;
-      const withheld = yield* withheldDisk(this.#ports, record, record.xml, starting);
-      if (withheld) obstacles.set(record.guest, { why: `${withheld.why}; ${withheld.remedy}`, isUnknown: false });
-    }
-    const rewritten = [...recorded, ...moved].filter(({ hasRewrittenImage }) => hasRewrittenImage);
-    const suspects = new Map(rewritten.map(({ record, moves }) => [record.guest, moves?.xml ?? record.xml]));
-    for (const guest of guests) {
-      const xml = obstacles.has(guest) ? undefined : (this.#refusedXml(guest) ?? suspects.get(guest));
-      const obstacle = xml === undefined ? undefined : yield* imageObstacle(this.#ports, guest, xml);
-      if (obstacle === undefined) continue;
-      // No host tries a start then, so no refusal would name the remedy for a disk that was shrunk on purpose.
-      const remedy = obstacle.isUnknown ? "" : `, or run \`berth accept-data ${guestWord(guest)}\``;
-      obstacles.set(guest, { ...obstacle, why: obstacle.why + remedy });
-    }
-    // Report overlays, or the hosts may pass the guest around and never reach the one whose definition names them.
-    for (const record of records) {
-      const { guest, xml } = record;
-      if (obstacles.has(guest) || (this.#overlaidUntilMs.get(guest) ?? 0) <= this.#ports.nowMs()) continue;
-      const { obstacle, overlays = [] } = yield* checkChain(this.#ports, guest, this.recordOf(guest), xml);
-      if (obstacle !== undefined && overlays.length > 0) obstacles.set(guest, { why: obstacle, isUnknown: false });
-      // The record's author starts from its own definition, which may have the new image.
-      else if (record.host !== versionHost(this.#ports.self)) {
-        const why = yield* this.#switchObstacle(record, xml);
-        if (why !== undefined)
-          obstacles.set(guest, { why: `${why}; see \`berth accept-data --help\``, isUnknown: false });
-      }
-    }
-    return obstacles;
-  }
-
-  /** Applies even if the guest's data is disposable, because the disk is another guest's. */
-  #identityObstacle(guest: GuestId, isForecast: boolean): string | undefined {
-    if (this.acceptanceOf(guest) !== undefined || this.recordOf(guest) !== undefined) return undefined;
-    const meaning = this.meaningOf(guest);
-    // Without a record, only the guest's own data is at stake.
-    return meaning.is === "known" && this.#ports.isDisposable(guest)
-      ? undefined
-      : identityObstacle(guest, meaning, isForecast);
-  }
-
   #checkMetadata(guest: GuestId, xml: string | undefined, acquire: Acquire): void {
-    const obstacle = this.#begun.has(acquire) ? undefined : this.#metadataObstacle(guest, xml);
+    const obstacle = this.#begun.has(acquire) ? undefined : staleMetadata(this.#ports, this.#waivers, guest, xml);
     this.#begun.add(acquire);
     if (obstacle !== undefined)
       throw new Refusal(
         `${obstacle}; once it is inactive on all other hosts and was activated again here, run \`berth accept-data ${guestWord(guest)}\``,
       );
-  }
-
-  /** Checks for stale metadata even if the guest's data is disposable, because other guests may share the metadata. */
-  #metadataObstacle(guest: GuestId, xml?: string): string | undefined {
-    if (this.acceptanceOf(guest) !== undefined) return undefined;
-    const record = this.recordOf(guest);
-    const definition = xml ?? (record === undefined ? this.#ports.statedXml(guest) : undefined);
-    return metadataObstacle(this.#ports, record, [
-      ...(record?.disks ?? []),
-      ...(definition?.includes("<disk") ? disksOf(definition) : []),
-    ]);
   }
 
   /**
@@ -396,15 +228,15 @@ export class StartCheck {
     appliesPolicy = false,
   ): Task<StartVerdict> {
     const stale = (yield* this.awaitRecords(new Map([[guest, required]]))).get(guest);
-    const unidentified = this.#identityObstacle(guest, false);
+    const unidentified = unclearIdentity(this.#ports, this.#waivers, guest, false);
     if (unidentified !== undefined) throw new Refusal(stale ?? unidentified);
     const record = this.recordOf(guest);
     this.#checkMetadata(guest, xml, acquire);
-    if (record === undefined) return { obstacle: stale ?? (yield* this.#stateElsewhere([guest])).get(guest) };
+    if (record === undefined) return { obstacle: stale ?? (yield* stateElsewhere(this.#ports, [guest])).get(guest) };
     // A waived start restores an outdated record too, so it needs the facts.
     if (stale !== undefined && this.waiver(guest) === undefined) return { obstacle: stale };
     const starting = xml ?? record.xml;
-    const moves = appliesPolicy ? this.#movesOf(record, starting) : undefined;
+    const moves = appliesPolicy ? movesOf(this.#ports, record, starting) : undefined;
     const recorded = yield* attempt(this.#inspect({ record }, starting, acquire));
     const isMoved = moves !== undefined && (!recorded.ok || dataObstacle(recorded.value) !== undefined);
     const facts = isMoved ? yield* this.#inspect({ record, moves }, starting, acquire) : unwrap(recorded);
@@ -435,11 +267,9 @@ export class StartCheck {
     const harm = yield* baseOfAnother(ports, guest, xml, { inspected });
     const obstacle = harm?.why ?? verdict.obstacle ?? incomplete?.why;
     const withheld = obstacle === undefined ? undefined : record && (yield* withheldDisk(ports, record, xml));
-    const untilMs = ports.nowMs() + refusalWatchMs;
     // The refusal of a withheld disk is not remembered, because it would outlast the disk's removal from the policy.
-    if (incomplete !== undefined && withheld === undefined)
-      this.#refused.set(guest, { xml, recorded: record?.xml, stated: ports.statedXml(guest), untilMs });
-    else if (inspected !== undefined) this.#refused.delete(guest);
+    if (incomplete !== undefined && withheld === undefined) this.#forecast.onImageRefused(guest, xml, record);
+    else if (inspected !== undefined) this.#forecast.onImagesPassed(guest);
     const baseAt = (target: string) => disksOf(xml).find((disk) => disk.target === target)?.source.place ?? "";
     const overlays = verdict.overlays?.filter(
       ({ path, target }) => !isFormerDiskOfAnother(ports, guest, path, baseAt(target)),
@@ -474,34 +304,12 @@ export class StartCheck {
    * the record, after which this host would write a newer one.
    */
   *checkSwitches(record: StateRecord, xml: string): Task<StartVerdict> {
-    const obstacle = yield* this.#switchObstacle(record, xml);
+    const obstacle = yield* unrecordedSwitch(this.#ports, record, xml);
     if (obstacle === undefined) return {};
-    this.#overlaidUntilMs.set(record.guest, this.#ports.nowMs() + refusalWatchMs);
+    this.#forecast.onOverlayFound(record.guest);
     // An overlay beside its base has a better remedy.
     const chain = yield* checkChain(this.#ports, record.guest, this.recordOf(record.guest), xml);
     return chain.overlays?.length ? chain : { obstacle };
-  }
-
-  *#switchObstacle(record: StateRecord, xml: string): Task<string | undefined> {
-    const { self, barriers, guest } = this.#ports;
-    const found: SwitchBarrier[] = [];
-    for (const [image, barrier] of barriers === undefined ? [] : yield* barriers.read(record)) {
-      if (barrier === undefined) return `${image}${switchBarrierSuffix} cannot be read`;
-      if (isInForce(barrier, record)) found.push(barrier);
-      // Any other host could remove the barrier that the owner is just writing.
-      else if (barriers !== undefined && guest(record.guest)?.owned === true) yield* barriers.remove(image);
-    }
-    return switchObstacle(self, record, found, disksOf(xml));
-  }
-
-  /** The definition of a refused start, for as long as the next start would use it too. */
-  #refusedXml(guest: GuestId): string | undefined {
-    const refused = this.#refused.get(guest);
-    if (refused === undefined || this.waiver(guest) !== undefined) return undefined;
-    const isCurrent = refused.recorded === this.recordOf(guest)?.xml && refused.stated === this.#ports.statedXml(guest);
-    if (isCurrent && refused.untilMs > this.#ports.nowMs()) return refused.xml;
-    this.#refused.delete(guest);
-    return undefined;
   }
 
   /** @throws Refusal if the answer is unknown and not waived */
@@ -528,16 +336,6 @@ export class StartCheck {
     yield* acquire(xml);
     this.enforce(guest, yield* this.checkChain(guest, xml, this.reverting.get(guest)));
     this.onStarted(guest);
-  }
-
-  /** Returns why a guest that no record tells of is not a new one. */
-  *#stateElsewhere(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, string>> {
-    const unknown = guests.filter((guest) => this.meaningOf(guest).is === "new");
-    return unknown.length === 0 ? new Map() : yield* this.#ports.localStates.obstacles(unknown);
-  }
-
-  #movesOf({ guest, policy }: StateRecord, xml: string): DiskMoves | undefined {
-    return diskMoves(xml, policy?.stated, this.#ports.statedXml(guest));
   }
 
   *#inspect(subject: Subject, xml: string, acquire: Acquire): Task<StartFacts> {

@@ -1,6 +1,6 @@
 import { guestRule } from "@berth/host-policy/promised-guests";
 import { RebuildCheck, type RebuildCheckPorts } from "@berth/records/rebuild/rebuild-check";
-import type { StartCheckPorts } from "@berth/records/start/start-check";
+import type { StartCheckPorts } from "@berth/records/start/check-ports";
 import {
   cachedMetadataOf,
   classifyDisk,
