@@ -87,6 +87,7 @@ export interface ImageSnapshot {
   readonly id: string;
   readonly name: string;
   readonly "vm-state-size": number;
+  readonly "date-sec": number;
 }
 
 /** Works while a guest has the image open. `usedBytes` is what the top image occupies. */

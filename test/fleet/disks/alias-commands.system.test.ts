@@ -187,6 +187,26 @@ test("policy moves the disk of a guest that is stopped right after its import", 
   expect(await sh("virsh domblklist fresh")).toContain("elsewhere.raw");
 });
 
+test("a snapshot is deleted from the copy to which policy has moved its disk", async () => {
+  const snapshotsIn = (file: string) => sh(`qemu-img snapshot -U -l ${file} | awk 'NR > 2 { print $2 }' | xargs`);
+  await sh("qemu-img create -f qcow2 packed.qcow2 4M; chmod 666 packed.qcow2");
+  await addPushed("packed", "packed.qcow2");
+  await run("set packed --shutdown-timeout 1s");
+  for (const name of ["one", "two"]) await run(`snapshot create packed ${name}`);
+  await write("packed", 4);
+  await run("stop packed --yes");
+  await sh("cp -p packed.qcow2 carried.qcow2");
+  await editPolicy("s|packed.qcow2|carried.qcow2|");
+  await run("start packed");
+  await run("snapshot delete packed one --yes");
+  expect(await snapshotsIn("carried.qcow2")).toBe("two");
+  await run("stop packed --yes");
+  await run("snapshot delete packed two --yes");
+  expect([await snapshotsIn("carried.qcow2"), await snapshotsIn("packed.qcow2")]).toEqual(["", "one two"]);
+  await run("start packed");
+  expect(await contents("packed")).toBe("04 00");
+});
+
 test("a guest that is down is not brought up on another guest's disk", async () => {
   await addPushed("double", "second.raw");
   await addPushed("shadow", "second.raw", "down");

@@ -18,6 +18,8 @@ export interface SnapshotDefect {
 
 /** For a snapshot without notes: how long after its creation time the last writes may have reached its image. */
 const flushMs = 10_000;
+/** How far the time of an image's internal snapshot may be from the one that libvirt notes before it takes it. */
+const creationMs = 60_000;
 
 /** Resolves an image that libvirt names as a pool's volume. */
 export function pathOf({ policy }: Subject["deps"], image: string): string {
@@ -100,6 +102,12 @@ export class SnapshotCheck {
       memoryBytes += entry["vm-state-size"];
     }
     return hasMemory && memoryBytes === 0 ? { state: "incomplete", why: "no image has its memory" } : undefined;
+  }
+
+  /** Whether an image that the snapshot does not name is a copy of one that it does. A name alone does not prove that. */
+  async isCopiedInto({ name, createdMs }: GuestSnapshot, path: string): Promise<boolean> {
+    const entry = (await this.snapshotsIn(path)).find((each) => each.name === name);
+    return entry !== undefined && Math.abs(entry["date-sec"] * 1_000 - createdMs) <= creationMs;
   }
 
   snapshotsIn(path: string): Promise<readonly imageFiles.ImageSnapshot[]> {

@@ -295,15 +295,19 @@ async function requireReadable(
   }
 }
 
-async function planErasure(subject: TaskGuest, { name, internalDisks, targets }: GuestSnapshot) {
+async function planErasure(subject: TaskGuest, snapshot: GuestSnapshot) {
   const { deps, disks, definition } = subject;
+  const { name, internalDisks, targets } = snapshot;
   const paths = internalDisks.map(({ place }) => pathOf(deps, place));
-  const files = await describeFiles(
-    deps,
-    paths.filter((path) => disks.some(({ file }) => file === path)),
-  );
   const used = [...(await chainsOf(subject)).values()].flat();
   const detached = paths.filter((path) => !used.includes(path));
+  const holders = paths.filter((path) => disks.some(({ file }) => file === path));
+  // A disk that was moved as a file has taken the snapshot along, but libvirt still names the original.
+  const check = new SnapshotCheck(subject);
+  for (const { file, format } of detached.length > 0 ? disks : [])
+    if (file !== undefined && format === "qcow2" && !paths.includes(file) && (await check.isCopiedInto(snapshot, file)))
+      holders.push(file);
+  const files = await describeFiles(deps, holders);
   // libvirt 9.0 crashes if one of the snapshot's drives is gone. It would also delete another snapshot of this name
   // from an image that was attached later.
   const hasOtherDrives = [...disksByTarget(definition).keys()].sort().join() !== targets.toSorted().join();
