@@ -25,6 +25,8 @@ export interface Disk {
   isBorrowed?: boolean;
   /** The image that it has left by `virsh blockcopy`, and that policy still names. */
   copiedFrom?: string | undefined;
+  /** A copy that an operator has made of an image to which the guest went on writing. */
+  earlyCopy?: { readonly of: string; readonly path: string } | undefined;
 }
 
 /** What policy states of a guest, and so what a rollback restores. */

@@ -1,6 +1,7 @@
 /** What an operator does to guests with virsh and an editor. */
-import { appendFileSync, existsSync, rmSync } from "node:fs";
+import { appendFileSync, copyFileSync, existsSync, rmSync } from "node:fs";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
+import { until } from "../../support/until.ts";
 import { templateWrite } from "../oracle/disks.ts";
 import { blankFirmware } from "../oracle/firmware.ts";
 import type { Disk } from "../oracle/model.ts";
@@ -8,7 +9,7 @@ import { firmwareCode } from "../site/guest-image.ts";
 import { isImageRecorded } from "../site/records.ts";
 import { createImage, templateImage, variablesTemplate } from "../site/share.ts";
 import { editPolicy } from "./policy-steps.ts";
-import { type Context, isFile, isFree, onShare, runs, type Situation, type StepKind } from "./step.ts";
+import { type Context, hasIds, isFile, isFree, onShare, runs, type Situation, type StepKind } from "./step.ts";
 
 /** The top image of a layered disk has this write, and only its base has the template's. */
 const layerWrite = 8;
@@ -113,6 +114,34 @@ async function copyDisk(at: Context, path: string): Promise<undefined> {
   at.expect(`the hosts know that ${at.guest} is on ${path}`, () => isImageRecorded(at.site, at.model, path));
 }
 
+/** Policy moves no disk that a command has chosen, and names no image that `virsh blockcopy` has made. */
+const canMoveByPolicy = (at: Situation) =>
+  canCopy(at) &&
+  firstDisk(at).copiedFrom === undefined &&
+  /\/(installed|prepared|moved)-/.test(firstDisk(at).files[0] ?? "");
+
+/** The guest must wait until the copy is repeated. The oracle reports the lost writes of one that does not. */
+async function moveToEarlyCopy(at: Context) {
+  const { site, model, guest, terminal } = at;
+  const { of = "", path = "" } = firstDisk(at).earlyCopy ?? {};
+  const edit = await editPolicy(at, `s#\\Q${of}\\E#${path}#g`);
+  if (edit.code !== 0) return edit;
+  firstDisk(at).earlyCopy = undefined;
+  // A rollback would ask for the outdated original.
+  model.policies.length = 0;
+  model.guest(guest).mayRestart = true;
+  await site.must(terminal, `stop ${guest} --yes`);
+  await site.must(terminal, `start ${guest} --no-wait`);
+  const isRunning = () => site.runningCopy(guest) !== undefined;
+  const isRefused = async () => (await site.berth(terminal, `explain ${guest}`)).output.includes(`${path} is outdated`);
+  await until(`${guest} is refused`, async () => isRunning() || (await isRefused()), site.timeoutMs, 500);
+  if (isRunning()) return undefined;
+  copyFileSync(of, path);
+  await site.berth(terminal, `retry ${guest}`);
+  at.expect(`${guest} runs on ${path}`, () => site.runningCopy(guest)?.disks.get("vda")?.files[0] === path);
+  return undefined;
+}
+
 const kinds: readonly StepKind[] = [
   ...(["raw", "qcow2", "uefi", "layered"] as const).map(installation),
   {
@@ -161,6 +190,31 @@ const kinds: readonly StepKind[] = [
       // A rollback would be a change of the source too, and so ask for the outdated image.
       at.model.policies.length = 0;
     },
+  },
+  {
+    line: "copy-early {guest}",
+    topic: "blockcopy",
+    weight: 4,
+    applies: (at) => canMoveByPolicy(at) && firstDisk(at).earlyCopy === undefined,
+    async procedure(at) {
+      const [of = ""] = firstDisk(at).files;
+      const path = `${nasPath}/${unusedName(at, "moved")}.${of.replace(/.*\./, "")}`;
+      copyFileSync(of, path);
+      firstDisk(at).earlyCopy = { of, path };
+    },
+  },
+  {
+    line: "move-to-early-copy {guest}",
+    uses: ["policy edit", "stop", "start", "explain", "retry"],
+    topic: "blockcopy",
+    handlesData: true,
+    weight: 6,
+    applies: (at) =>
+      canMoveByPolicy(at) &&
+      hasIds(at.model) &&
+      firstDisk(at).earlyCopy?.of === firstDisk(at).files[0] &&
+      at.model.drained.size + at.model.cordoned.size === 0,
+    procedure: moveToEarlyCopy,
   },
 ];
 
