@@ -109,7 +109,7 @@ export const revertSnapshot: StepKind = {
   handlesData: true,
   weight: 6,
   isSensible: (at) => mayChange(at) && snapshotsOf(at).has(at.snapshot),
-  mayRefuse: /delete the later snapshots/,
+  mayRefuse: /delete the later snapshots|no longer uses/,
   job: ({ guest, snapshot }) => ({ kind: "revert-snapshot", guest, name: snapshot }),
   effect(at) {
     const saved = snapshotsOf(at).get(at.snapshot);

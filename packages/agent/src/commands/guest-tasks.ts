@@ -85,7 +85,9 @@ export class GuestTasks {
     const check = new SnapshotCheck({ deps: this.#deps, guest, images, isActive: await images.isActive() });
     const items = (await listSnapshots({ deps: this.#deps, images })).map(async (snapshot): Promise<SnapshotItem> => {
       const { name, createdMs, parent = null, isCurrent, hasMemory, overlays } = snapshot;
-      const defect = await check.defectOf(snapshot).catch((error) => ({ state: "unknown", why: reasonOf(error) }));
+      const defect = await check
+        .revertDefectOf(snapshot)
+        .catch((error) => ({ state: "unknown", why: reasonOf(error) }));
       return {
         name,
         created_at: new Date(createdMs).toISOString(),

@@ -59,6 +59,7 @@ export async function findSnapshot(
 export class SnapshotCheck {
   readonly #subject: Subject;
   readonly #contents = new Map<string, Promise<readonly imageFiles.ImageSnapshot[]>>();
+  #chains: Promise<Chains> | undefined;
 
   constructor(subject: Subject) {
     this.#subject = subject;
@@ -67,6 +68,20 @@ export class SnapshotCheck {
   /** @throws AgentError if an image cannot be read */
   async defectOf(snapshot: GuestSnapshot): Promise<SnapshotDefect | undefined> {
     return (await this.#externalDefect(snapshot)) ?? (await this.#internalDefect(snapshot));
+  }
+
+  /** Also finds an intact snapshot in an image that the guest has left, as by a detach or a move. */
+  async revertDefectOf(snapshot: GuestSnapshot): Promise<SnapshotDefect | undefined> {
+    const defect = await this.defectOf(snapshot);
+    if (defect !== undefined) return defect;
+    const { deps, guest } = this.#subject;
+    this.#chains ??= chainsOf(this.#subject);
+    const used = [...(await this.#chains).values()].flat();
+    const internal = snapshot.internalDisks.flatMap(({ exclusive, place }) => (exclusive ? pathOf(deps, place) : []));
+    const left = [...internal, ...snapshot.overlays.map(({ path }) => path)].find((path) => !used.includes(path));
+    return left === undefined
+      ? undefined
+      : { state: "incomplete", why: `it needs ${left}, which ${guest} no longer uses; attach that again` };
   }
 
   async #externalDefect(snapshot: GuestSnapshot): Promise<SnapshotDefect | undefined> {

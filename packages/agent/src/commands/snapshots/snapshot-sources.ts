@@ -45,7 +45,9 @@ async function requireNextSources({ deps, guest, definition, isActive }: TaskGue
     const place = next.find((disk) => disk.target === target)?.source.place ?? source.place;
     // The definition of a running guest's next start may lack a snapshot.
     if (place === source.place || (isActive && backing.includes(place))) continue;
-    const remedy = isActive ? "stop and start it first" : `run \`berth start ${guestWord(guest)}\` first`;
+    const remedy = isActive
+      ? "undo that change of the policy, or stop the guest, bring that image up to date, and start it"
+      : `run \`berth start ${guestWord(guest)}\` first`;
     throw refusal(`the disk ${target} of ${guest} moves to ${place} at its next start; ${remedy}`);
   }
 }

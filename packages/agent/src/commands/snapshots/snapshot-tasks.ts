@@ -142,7 +142,7 @@ export async function revertSnapshot(subject: TaskGuest, { name }: TaskOf<"rever
   const snapshot = await find(subject, name);
   const { hasMemory, hasAddedCpus, overlays, createdMs, notes } = snapshot;
   const resumes = isActive && hasMemory && !hasAddedCpus && overlays.length === 0;
-  const defect = await new SnapshotCheck(subject).defectOf(snapshot);
+  const defect = await new SnapshotCheck(subject).revertDefectOf(snapshot);
   if (defect !== undefined) throw refusal(`the snapshot ${name} cannot be restored: ${defect.why}`);
   if (!resumes) refuseEncrypted(subject, "Berth can revert such a disk only together with the running guest's memory");
   if (!isActive && (await images.hasSavedMemory()))
