@@ -5,6 +5,7 @@ import {
   childNamed,
   childrenNamed,
   newElement,
+  textOf,
   withAttribute,
   withChild,
   withoutChildren,
@@ -34,6 +35,11 @@ function targetOf(disk: XmlElement): string {
 
 export function isWritableDisk(disk: XmlElement): boolean {
   return attributeOf(disk, "device") !== "cdrom" && childNamed(disk, "readonly") === undefined;
+}
+
+export function diskSerial(disk: XmlElement): string | undefined {
+  const serial = childNamed(disk, "serial");
+  return serial && textOf(serial);
 }
 
 export function imageFormat(disk: XmlElement): string | undefined {

@@ -10,6 +10,7 @@ import {
   childNamed,
   childrenNamed,
   describeSource,
+  diskSerial,
   disksByTarget,
   firmwareLocations,
   hasLeftItsDisk,
@@ -22,7 +23,6 @@ import {
   sameImageName,
   sameSource,
   statesVariablesPath,
-  textOf,
   usesDisk,
   withFirmwareAt,
   withImageOf,
@@ -136,8 +136,8 @@ const specRemedy = "state the current source and format in env_spec, as `virsh d
 
 /** `berth attach` gives each disk its own serial number, also one that a restore or a move has left. */
 function mayBeSameDevice(wanted: XmlElement, current: XmlElement | undefined): boolean {
-  const [stated, present] = [wanted, current].map((disk) => disk && childNamed(disk, "serial"));
-  return stated === undefined || (present !== undefined && textOf(stated) === textOf(present));
+  const stated = diskSerial(wanted);
+  return stated === undefined || (current !== undefined && stated === diskSerial(current));
 }
 
 function usesImage(disk: XmlElement, image: XmlElement): boolean {

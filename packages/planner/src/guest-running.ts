@@ -14,9 +14,12 @@ import {
   descend,
   deviceKey,
   devicesIn,
+  diskSerial,
+  disksByTarget,
   domainSize,
   elementsOf,
   ioThreads,
+  isWritableDisk,
   kindOf,
   newElement,
   type PartChange,
@@ -82,6 +85,8 @@ function callFor({ differences }: LiveChange, wanted: XmlElement, now: XmlElemen
   const [first] = differences;
   if (first?.part !== undefined && replacesSeededInterface(first.part, wanted, now))
     return "cloud-init gives the guest's addresses to another interface only at a start";
+  if (first?.part !== undefined && replacesDisk(first.part, wanted, now))
+    return "a disk replaces another only at a start, which checks that it is no outdated copy";
   if (first?.part !== undefined) return partCall(first.part, differences, now);
   const path = first?.path ?? "";
   if (isOnlyCell(path, wanted)) return "met";
@@ -103,6 +108,15 @@ function replacesSeededInterface({ element }: PartChange, wanted: XmlElement, no
   if (element.name !== "interface" || next === undefined || present === undefined) return false;
   const has = (domain: XmlElement, mac: string) => devicesIn(domain).some((device) => deviceKey(device) === mac);
   return !has(now, next) && !has(wanted, present) && [next, present].includes(deviceKey(element));
+}
+
+/** Whether the change is one half of replacing a disk with what may be its copy under another target. */
+function replacesDisk({ how, element }: PartChange, wanted: XmlElement, now: XmlElement): boolean {
+  if (element.name !== "disk" || how === "update" || !isWritableDisk(element)) return false;
+  const [own, other] = (how === "attach" ? [wanted, now] : [now, wanted]).map(disksByTarget);
+  return [...(other ?? [])].some(
+    ([target, disk]) => !own?.has(target) && isWritableDisk(disk) && diskSerial(disk) === diskSerial(element),
+  );
 }
 
 function partCall({ call, how, element }: PartChange, differences: readonly Difference[], now: XmlElement) {

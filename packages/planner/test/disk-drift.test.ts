@@ -338,3 +338,14 @@ describe("a disk with an overlay of `berth snapshot`", () => {
     expectNextStartOn(model, moved);
   });
 });
+
+test.each([
+  ["may be its copy", "", []],
+  ["has a serial number of its own", "<serial>other</serial>", ["attach", "detach"]],
+])("a running guest's disk is replaced live or not by one under another target that %s", (_, serial, expected) => {
+  const model = new LibvirtModel();
+  converge(model, policy(original));
+  const [first] = converge(model, policy(file("/ssd/big.img", "raw", serial).replace("vdb", "vdc")));
+  expect(first.steps.flatMap((step) => (step.kind === "change-device" ? step.how : [])).sort()).toEqual(expected);
+  expect(first.pending?.length ?? 0).toBe(2 - expected.length);
+});

@@ -3,7 +3,7 @@
  * a disk by a path, and so can name an original that the guest has left, or a copy that was made too early.
  */
 
-import { childNamed, disksByTarget, leftDisks, parseXml, textOf, type WrittenDisk } from "@berth/domain-xml";
+import { diskSerial, disksByTarget, leftDisks, parseXml, type WrittenDisk } from "@berth/domain-xml";
 import { fileName } from "@berth/model";
 import type { PromisedDisks } from "./ports.ts";
 import { type DiskVersion, rememberedMax } from "./record-extension.ts";
@@ -50,7 +50,7 @@ export function versionsAtStart(record: StateRecord, xml: string, disks: readonl
 export function diskVersions(held: StateRecord | undefined, next: NextDisks): Record<string, DiskVersion> {
   if (held === undefined) return {};
   const versions = new Map(Object.entries(held.extension?.diskVersions ?? {}));
-  for (const [before, after] of pairsOf(held.disks, next.disks)) follow(versions, held, before, after, next);
+  for (const [before, after] of pairsOf(held, next)) follow(versions, held, before, after, next);
   const promised = versions.size === 0 ? undefined : next.promised();
   const entries = [...versions].flatMap(([place, version]) => {
     const isUsed = next.disks.some(({ source }) => source.place === place);
@@ -62,21 +62,40 @@ export function diskVersions(held: StateRecord | undefined, next: NextDisks): Re
 }
 
 /**
- * Disks are matched by target. One that has changed both its target and its image is recognized by its file name, or by
- * its position if no disk has kept its target, as after a change of the bus.
+ * Matches the disks of two definitions, by the strongest evidence first. Nothing tells a copy under another target and
+ * file name from another disk, so any that comes while one with its serial number goes counts as a copy of that.
  */
-function pairsOf(before: readonly WrittenDisk[], after: readonly WrittenDisk[]) {
-  const isIn = (disks: readonly WrittenDisk[], { target, source }: WrittenDisk) =>
-    disks.some((disk) => disk.target === target || disk.source.place === source.place);
+function pairsOf(held: StateRecord, next: NextDisks) {
+  const [gone, added] = [new Set(held.disks), new Set(next.disks)];
+  const pairs: (readonly [WrittenDisk, WrittenDisk])[] = [];
   const nameOf = ({ source }: WrittenDisk) => fileName(source.place);
-  const added = after.filter((disk) => !isIn(before, disk));
-  const isRenumbered = !before.some(({ target }) => after.some((disk) => disk.target === target));
-  return before.flatMap((disk, index) => {
-    const next = isIn(after, disk)
-      ? after.find(({ target }) => target === disk.target)
-      : added.find((each) => (isRenumbered ? each === after[index] : nameOf(each) === nameOf(disk)));
-    return next === undefined ? [] : [[disk, next] as const];
-  });
+  const keys: ((disk: WrittenDisk) => string)[] = [
+    ({ source }) => source.place,
+    (disk) => `${disk.target} ${nameOf(disk)}`,
+    nameOf,
+    ({ target }) => target,
+  ];
+  for (const keyOf of keys)
+    for (const before of gone) {
+      const after = [...added].find((disk) => keyOf(disk) === keyOf(before));
+      if (after === undefined) continue;
+      pairs.push([before, after]);
+      gone.delete(before);
+      added.delete(after);
+    }
+  if (gone.size === 0 || added.size === 0) return pairs;
+  for (const [serial, befores] of Map.groupBy(gone, (disk) => serialOf(held.xml, disk))) {
+    const afters = [...added].filter((disk) => serialOf(next.xml, disk) === serial);
+    if (afters.length === befores.length) {
+      pairs.push(...befores.map((before, index) => [before, afters[index] as WrittenDisk] as const));
+      continue;
+    }
+    // A copy keeps the first original that it is paired with, and the last one written is the hardest to pass for.
+    const writtenMs = (disk: WrittenDisk) => lastRunOn(held, disk).writtenMs ?? 0;
+    for (const before of befores.toSorted((one, other) => writtenMs(other) - writtenMs(one)))
+      pairs.push(...afters.map((after) => [before, after] as const));
+  }
+  return pairs;
 }
 
 function follow(
@@ -135,6 +154,5 @@ function isOtherDevice(earlier: string | undefined, later: string | undefined): 
 function serialOf(xml: string, { target }: WrittenDisk): string | undefined {
   const parse = parseXml(xml);
   const disk = parse.ok ? disksByTarget(parse.root).get(target) : undefined;
-  const serial = disk && childNamed(disk, "serial");
-  return serial && textOf(serial);
+  return disk && diskSerial(disk);
 }

@@ -28,11 +28,13 @@ async function editPolicy(script: string) {
 }
 
 /** Adds a guest on h1 to a policy that was pushed. */
-async function addPushed(name: string, file: string, state: "running" | "down" = "running") {
+async function addPushed(name: string, file: string, { state = "running", further = "", host = "h1" } = {}) {
   const xml = `<domain type='qemu'><name>${name}</name><memory unit='MiB'>32</memory><os><type>hvm</type></os>`;
-  await sh(`echo "${xml}<devices>${diskXml(file)}</devices></domain>" > /run/added.xml; virsh define /run/added.xml`);
+  await sh(
+    `echo "${xml}<devices>${diskXml(file)}${further}</devices></domain>" > /run/added.xml; virsh define /run/added.xml`,
+  );
   if (state === "running") await sh(`virsh start ${name}`);
-  await run(`import ${name} --host h1 --push --yes`);
+  await run(`import ${name} --host ${host} --push --yes`);
   if (state === "running") await on("h1").runs(name);
 }
 
@@ -198,6 +200,7 @@ test("a snapshot is deleted from the copy to which policy has moved its disk", a
   await sh("cp -p packed.qcow2 carried.qcow2");
   await editPolicy("s|packed.qcow2|carried.qcow2|");
   await run("start packed");
+  expect(await run("snapshot list packed")).toContain("incomplete");
   await run("snapshot delete packed one --yes");
   expect(await snapshotsIn("carried.qcow2")).toBe("two");
   await run("stop packed --yes");
@@ -207,9 +210,26 @@ test("a snapshot is deleted from the copy to which policy has moved its disk", a
   expect(await contents("packed")).toBe("04 00");
 });
 
+test("a copy under another target and file name is still a copy, and the forecast knows that it is outdated", async () => {
+  await sh("truncate -s 4M split.raw split-data.raw; chmod 666 split*");
+  await addPushed("split", "split.raw", { further: diskXml("split-data.raw", "", "vdb"), host: "any" });
+  await run("set split --shutdown-timeout 1s");
+  await sh("cp -p split-data.raw big.raw");
+  await write("split", 5, "0 1M", 1);
+  await editPolicy("/<name>split</,/<.devices>/ { s|split-data.raw|big.raw|; s|vdb|vdc|; }");
+  await expect.poll(() => run("describe guest split"), soon).toContain(`${nasPath}/big.raw is outdated`);
+  expect(await sh("virsh domblklist split")).toContain("split-data.raw");
+  await run("stop split --yes");
+  await run("start split --no-wait");
+  await expect.poll(() => run("explain split"), soon).toContain(`${nasPath}/big.raw is outdated`);
+  await sh("cp split-data.raw big.raw");
+  await run("retry split");
+  await expect.poll(() => run("get guests split"), soon).toMatch(/split +running/);
+});
+
 test("a guest that is down is not brought up on another guest's disk", async () => {
   await addPushed("double", "second.raw");
-  await addPushed("shadow", "second.raw", "down");
+  await addPushed("shadow", "second.raw", { state: "down" });
   expect(await run("set shadow --up", 1)).toContain("are promised with the same writable disk");
 });
 

@@ -57,7 +57,7 @@ export function* addedDiskObstacle(
   }
   const beside = starting ?? placesOf(record?.disks ?? []);
   const unfit =
-    (yield* outdatedDisk(ports, record, added, beside)) ?? (yield* copyObstacle(ports, record, added, inspected));
+    (yield* outdatedDisk(ports, record, added, { beside })) ?? (yield* copyObstacle(ports, record, added, inspected));
   if (unfit !== undefined) return unfit;
   const harm = yield* baseOfAnother(ports, guest, added, { beside });
   return harm && { why: harm.why, isUnknown: harm.isUnknown === true };

@@ -5,6 +5,7 @@ import { meantRecord } from "../identity/promise-meaning.ts";
 import { type ShareObstacle, shareObstacle } from "../shares.ts";
 import type { StateRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
+import { isNewDisk } from "../written-disks.ts";
 import { withheldDisk } from "./added-disks.ts";
 import { checkChain } from "./chain-check.ts";
 import type { StartCheckPorts } from "./check-ports.ts";
@@ -12,6 +13,7 @@ import { dataFault, dataObstacle } from "./data-check.ts";
 import { movesOf, staleMetadata, stateElsewhere, unclearIdentity, unrecordedSwitch } from "./guest-obstacles.ts";
 import { imageObstacle } from "./image-check.ts";
 import { outdatedCopy } from "./outdated-copy.ts";
+import { outdatedDisk } from "./outdated-disks.ts";
 import { gatherFacts } from "./start-facts.ts";
 import type { Waivers } from "./waivers.ts";
 
@@ -123,6 +125,12 @@ export class DataForecast {
       const withheld = yield* withheldDisk(ports, record, record.xml, starting);
       if (withheld) obstacles.set(record.guest, { why: `${withheld.why}; ${withheld.remedy}`, isUnknown: false });
     }
+    for (const { record, starting } of recorded) {
+      const hasNewDisk =
+        record.extension?.off === undefined && starting.some(({ source }) => isNewDisk(record, source.place));
+      const outdated = hasNewDisk && !obstacles.has(record.guest) ? yield* this.#pendingMove(record) : undefined;
+      if (outdated) obstacles.set(record.guest, outdated);
+    }
     const rewritten = [...recorded, ...moved].filter(({ hasRewrittenImage }) => hasRewrittenImage);
     const suspects = new Map(rewritten.map(({ record, moves }) => [record.guest, moves?.xml ?? record.xml]));
     for (const guest of guests) {
@@ -147,6 +155,14 @@ export class DataForecast {
       }
     }
     return obstacles;
+  }
+
+  /** Judges the disks to which policy moves a guest that has not stopped, since a failover would start it on those. */
+  *#pendingMove(record: StateRecord): Task<DataObstacle | undefined> {
+    const { claim, isOwnerLate } = this.#ports.guest(record.guest) ?? {};
+    const isWriting = claim?.epoch === record.epoch && claim.owner !== null && !isOwnerLate;
+    const obstacle = yield* outdatedDisk(this.#ports, record, record.xml, { isWriting });
+    return obstacle && { ...obstacle, why: `${obstacle.why}, or run \`berth accept-data ${guestWord(record.guest)}\`` };
   }
 
   /** The definition of a refused start, for as long as the next start would use it too. */

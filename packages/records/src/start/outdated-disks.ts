@@ -14,12 +14,18 @@ export type OutdatedDiskPorts = Pick<BasePorts, "self"> &
   Pick<DiskPorts, "inspectDisks" | "imageDigest"> &
   Pick<PolicyPorts, "promisedDisks">;
 
-/** @param beside the images that the guest has together with those of `xml` */
+interface Circumstances {
+  /** The images that the guest has together with those of `xml`. */
+  readonly beside?: readonly string[];
+  /** The guest still writes to its image, so no digest of that would ever be finished. */
+  readonly isWriting?: boolean;
+}
+
 export function* outdatedDisk(
   ports: OutdatedDiskPorts,
   record: StateRecord | undefined,
   xml: string,
-  beside: readonly string[] = [],
+  { beside = [], isWriting = false }: Circumstances = {},
 ): Task<CopyObstacle | undefined> {
   const disks = disksOf(xml);
   if (record === undefined || !disks.some(({ source }) => isNewDisk(record, source.place))) return undefined;
@@ -33,10 +39,11 @@ export function* outdatedDisk(
     if (version.is === "stated" && record.extension?.history?.revertsTo.includes(place)) continue;
     const isByPolicy = () =>
       !hasLeftByCommand(xml, target) && isStated(ports.promisedDisks(record.guest, record), place);
-    if (version.is === "copy" && !isByPolicy()) continue;
+    // Only the whole definition shows which disk a new one replaces.
+    if (version.is === "copy" && (beside.length > 0 || !isByPolicy())) continue;
     const latest = record.disks.find((disk) => disk.source.place === version.latest)?.source;
     const [here, there] = yield* ports.inspectDisks([source, latest ?? sourceAt(version.latest)]);
-    const problem = yield* problemOf(ports, record, version, here as FoundDisk, there as FoundDisk);
+    const problem = yield* problemOf(ports, record, version, here as FoundDisk, there as FoundDisk, isWriting);
     if (problem !== undefined) return { why: `its disk ${place} ${problem}`, source: place, isUnknown: false };
   }
   return undefined;
@@ -49,6 +56,7 @@ function* problemOf(
   { is, latest, writtenMs, hasSnapshot }: DiskVersion,
   here: FoundDisk,
   there: FoundDisk,
+  isWriting: boolean,
 ): Task<string | undefined> {
   const trustsTime = is === "copy" && !hasSnapshot;
   // Other checks report a disk that is missing, and a device has no time by which to judge a new copy.
@@ -76,7 +84,8 @@ function* problemOf(
   const [isEarlier, isSameSize] = [isOlder(here.stamp, there.stamp.modifiedMs), here.stamp.bytes === there.stamp.bytes];
   if (trustsTime ? !isEarlier : isSameSize && here.stamp.modifiedMs === there.stamp.modifiedMs) return undefined;
   // The times prove no more: `touch` makes an original look copied back, and two servers' clocks can differ.
-  const digests = isSameSize ? yield* all([here, there].map(({ path = "" }) => ports.imageDigest(path))) : [];
+  const digests =
+    isSameSize && !isWriting ? yield* all([here, there].map(({ path = "" }) => ports.imageDigest(path))) : [];
   const [one, other] = digests;
   if (one !== undefined && one === other) return undefined;
   if (isEarlier) return `is outdated: ${last}, which is newer; ${remedy}`;

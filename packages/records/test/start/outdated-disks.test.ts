@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { diskVersions, pendingMoves } from "../../src/disk-versions.ts";
+import { diskVersions, pendingMoves, versionsAtStart } from "../../src/disk-versions.ts";
 import type { FoundDisk } from "../../src/disks.ts";
 import type { RecordExtension } from "../../src/record-extension.ts";
 import { unopenedImages } from "../../src/recorder/unopened-images.ts";
@@ -195,12 +195,48 @@ test.each([
   expect(why).toMatch(refusal);
 });
 
+/** A disk is `TARGET=PATH` or `TARGET=PATH#SERIAL`. */
+function withDisks(list: string) {
+  const parts = list.split(" ").map((each) => each.split(/[=#]/) as [string, string, string?]);
+  const devices = parts.map(
+    ([target, path, serial]) =>
+      `<disk type='file'><source file='${path}'/><target dev='${target}'/>${serial ? `<serial>${serial}</serial>` : ""}</disk>`,
+  );
+  const disks = parts.map(([target, path]) => disk(path, { target }));
+  return { xml: `<domain><devices>${devices.join("")}</devices></domain>`, disks };
+}
+
 test.each([
-  ["/other/data", ["/vm/data"]],
-  ["/vm/unrelated", []],
-])("a further disk with a new target is the same one only if it has the same file name: %s", (place, left) => {
-  const [first, second] = [disk("/a"), disk("/vm/data", { target: "vdb" })];
-  const disks = [first, disk(place, { target: "vdc" })];
-  const next = { xml: definition(), disks, isOpened: () => true, promised: () => promising("/a", place) };
-  expect(Object.keys(diskVersions(onDisk({ disks: [first, second] }), next))).toEqual(left);
+  ["another target and name", "vda=/a vdb=/b", "vda=/a vdc=/x", "/x /b"],
+  ["another bus and name", "vda=/a vdb=/b", "vdb=/b sda=/x", "/x /a"],
+  ["two of them", "vda=/a vdb=/b vdc=/c", "vda=/a sda=/x sdb=/y", "/x /b, /y /c"],
+  ["swapped targets", "vda=/a vdb=/b", "vda=/new/b vdb=/new/a", "/new/a /a, /new/b /b"],
+  ["equal file names", "vda=/a/d vdb=/b/d", "vdb=/y/d vda=/x/d", "/x/d /a/d, /y/d /b/d"],
+  ["the target of a disk that stays", "vda=/a vdb=/b", "vda=/b vdb=/x", "/x /a"],
+  ["a further disk at the same time", "vda=/a vdb=/b", "vda=/a vdc=/x vdd=/y", "/x /b, /y /b"],
+  ["a removal at the same time", "vda=/a vdb=/b vdc=/c", "vda=/a vdd=/x", "/x /c"],
+  ["the same serial number", "vda=/a vdb=/b#1 vdc=/c#2", "vda=/a vdd=/x#2 vde=/y#1", "/x /c, /y /b"],
+  ["another serial number", "vda=/a vdb=/b#1", "vda=/a vdc=/x", ""],
+  ["no removal", "vda=/a", "vda=/a vdb=/x", ""],
+])("a copy is matched with its original in spite of %s", (_, before, after, expected) => {
+  const held = onDisk({ ...withDisks(before), extension: { sizes: { "/b": size(1), "/c": size(2) } } });
+  const { xml, disks } = withDisks(after);
+  const pairs = Object.entries(versionsAtStart(held, xml, disks)).map(([place, { latest }]) => `${place} ${latest}`);
+  expect(pairs.sort().join(", ")).toBe(expected);
+});
+
+const claim = { owner: "h2", inc: 1, epoch: 1, runId: "" };
+
+test.each([
+  ["runs", { claim }, file(4_000), /is outdated.*accept-data/],
+  ["runs, and has not written since the copy", { claim }, file(6_000), /^$/],
+  ["has lost its host, and left an equal image", { claim, isOwnerLate: true }, file(4_000), /^$/],
+])("the forecast judges the copy to which policy moves a guest that %s", (_, view, copy, obstacle) => {
+  const record = onDisk({ host: "h2", epoch: 1, xml: definition("/next"), disks: [disk("/last", { ids: ["last"] })] });
+  const { world, check, finish } = startingHost(record);
+  world.files.set("/next", copy).set("/last", { ...file(5_500), ids: ["last"] });
+  world.digests.set("/next", "x").set("/last", "x");
+  world.promisedDisks = promising("/next");
+  world.views.set("db1", view);
+  expect(finish(check.dataObstacles(["db1"])).get("db1")?.why ?? "").toMatch(obstacle);
 });
