@@ -30,7 +30,7 @@ import {
 } from "@berth/domain-xml";
 import type { AppliedDefinition, NormalizedDefinition } from "./applied-definition.ts";
 import { describeDifference } from "./difference-text.ts";
-import { type KeptImages, keptImages } from "./disk-drift.ts";
+import { type KeptImages, keptImages, withoutDoubles } from "./disk-drift.ts";
 import type { PolicyDrift } from "./plan-types.ts";
 
 export interface ComparisonRequest {
@@ -93,10 +93,11 @@ function compare(request: ComparisonRequest): ComparedDefinition {
   const compared: ComparedDefinition = isRecorded
     ? changedSince(request, before, appliedBefore, images)
     : adopted(request, images);
+  const finished = (definition: XmlElement) => withLeftDisksOf(withoutDoubles(definition, wanted), inactive);
   return {
     ...compared,
-    definition: withLeftDisksOf(compared.definition, inactive),
-    ...(compared.otherwise && { otherwise: withLeftDisksOf(compared.otherwise, inactive) }),
+    definition: finished(compared.definition),
+    ...(compared.otherwise && { otherwise: finished(compared.otherwise) }),
     drift: [...images.drift, ...(compared.drift ?? [])],
   };
 }

@@ -132,6 +132,17 @@ export function keptImages(wanted: XmlElement, before: XmlElement | undefined, i
   return { inPolicy, inEarlier, withoutRetargeted, drift };
 }
 
+/** Removes a disk whose image policy states under another target. A snapshot brings the former target back. */
+export function withoutDoubles(definition: XmlElement, wanted: XmlElement): XmlElement {
+  const [stated, disks] = [disksByTarget(wanted), [...writableDisks(definition)]];
+  const doubles = disks.filter(
+    ([target, disk]) =>
+      !stated.has(target) && disks.some(([other, each]) => stated.has(other) && sameSource(disk, each)),
+  );
+  if (doubles.length === 0) return definition;
+  return mapDisks(definition, (disk) => (doubles.some(([, each]) => each === disk) ? [] : disk));
+}
+
 const specRemedy = "state the current source and format in env_spec, as `virsh dumpxml --inactive` shows them";
 
 /** `berth attach` gives each disk its own serial number, also one that a restore or a move has left. */

@@ -64,7 +64,7 @@ export function runningWork({ domain, from, last, to, active, tried }: RunningRe
     return { steps: [], pending: [] };
   }
   const request = { from: start.root, last: before.root, to: after.root, active: now.root, tried };
-  const { attempts, deferred } = liveWork(request, (change) => callFor(change, after.root, now.root));
+  const { attempts, deferred } = liveWork(request, (change, wanted) => callFor(change, wanted, now.root));
   return {
     steps: attempts.map(({ change: { what, name }, call }) => {
       return { ...call, domain, tag: "live", reason: what, asks: name } as DomainStep;

@@ -34,26 +34,32 @@ export interface LiveWork<Call> {
 
 /**
  * Splits the outstanding changes into those to attempt and those that stay pending.
- * @param callFor returns the call that makes a change, the reason why there is none, or `met` if the live definition
- * already satisfies the change
+ * @param callFor returns the call that makes a change toward a definition, the reason why there is none, or `met` if the
+ * live definition already satisfies the change
  */
 export function liveWork<Call extends object>(
   { from, last, to, active, tried }: LiveRequest,
-  callFor: (change: LiveChange) => Call | string,
+  callFor: (change: LiveChange, wanted: XmlElement) => Call | string,
 ): LiveWork<Call> {
   const since = (before: XmlElement) =>
     changesOf(editDefinition({ from: before, to, onto: active, stated: undefined }, "running").differences);
   const fresh = new Map(since(last).map((change) => [change.name, change]));
   const all = new Map([...since(from).map((change) => [change.name, change] as const), ...fresh]);
+  // A change that had to wait for another, which policy has now withdrawn, was never attempted.
+  const hasWaited = (change: LiveChange) => {
+    const call = callFor(change, last);
+    return typeof call === "string" && call !== "met";
+  };
   const attempts: { change: LiveChange; call: Call }[] = [];
   const deferred: { change: LiveChange; why: string }[] = [];
   for (const change of all.values()) {
-    const call = callFor(change);
+    const call = callFor(change, to);
     if (call === "met") continue;
     const why = typeof call === "string" ? call : tried[change.name];
     const isWithheld = why === withheldChange;
     if (why !== undefined && !isWithheld) deferred.push({ change, why });
-    else if (typeof call !== "string" && (isWithheld || fresh.has(change.name))) attempts.push({ change, call });
+    else if (typeof call !== "string" && (isWithheld || fresh.has(change.name) || hasWaited(change)))
+      attempts.push({ change, call });
   }
   return { attempts, deferred };
 }

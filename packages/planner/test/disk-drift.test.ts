@@ -349,3 +349,22 @@ test.each([
   expect(first.steps.flatMap((step) => (step.kind === "change-device" ? step.how : [])).sort()).toEqual(expected);
   expect(first.pending?.length ?? 0).toBe(2 - expected.length);
 });
+
+test("a disk is detached live once policy withdraws the one that was to replace it", () => {
+  const model = new LibvirtModel();
+  converge(model, policy(original));
+  converge(model, policy(file("/ssd/big.img").replace("vdb", "vdc")));
+  const [first, second] = converge(model, policy(""));
+  expect(first.steps.filter(({ kind }) => kind === "change-device")).toMatchObject([{ how: "detach" }]);
+  expect(second.steps).toEqual([]);
+});
+
+test("a disk whose former target returns, as by a revert, is not defined twice", () => {
+  const model = new LibvirtModel();
+  const retargeted = policy(original.replace("vdb", "vdc"));
+  converge(model, retargeted);
+  pivot(model, original, "vdc");
+  converge(model, retargeted);
+  const disks = disksByTarget(model.domains.get("g")?.inactive as XmlElement);
+  expect(["vdb", "vdc"].filter((target) => disks.has(target))).toEqual(["vdc"]);
+});

@@ -13,7 +13,7 @@ const linux = (name: string, format: string) => ({
   edit: () => agentGuestXml(name, `${nasPath}/boot`).replace("<devices>", `<devices>${diskXml(`${name}.${format}`)}`),
 });
 
-const { fleet, sh, run, write, contents, runs } = diskSite(
+const { fleet, sh, run, write, contents, contentsOf, runs } = diskSite(
   1,
   [twoDisks("web", "qcow2"), twoDisks("db", "raw"), linux("files", "raw"), linux("clock", "qcow2")],
   `truncate -s 4M db.raw db2.raw template.raw; qemu-img create -f qcow2 -F raw -b template.raw web.qcow2
@@ -82,6 +82,35 @@ test("a detached disk returns only with the overlay of its snapshot, by command 
   await run(`attach db --disk ${overlay}`);
   expect(await disks()).toContain(overlay);
 });
+
+test.each([
+  ["internal", "qcow2"],
+  ["external", "raw"],
+])(
+  "a guest starts again after a revert to an %s snapshot from before its disk's change of target",
+  async (_, format) => {
+    const guest = `shifted-${format}`;
+    const image = `qemu-img create -f ${format} ${guest}.${format} 4M; chmod 666 ${guest}.${format}`;
+    const head = `<domain type='qemu'><name>${guest}</name><memory unit='MiB'>32</memory><os><type>hvm</type></os>`;
+    await sh(`${image}; echo "${head}<devices>${diskXml(`${guest}.${format}`)}</devices></domain>" > /run/shifted.xml`);
+    await sh(`virsh define /run/shifted.xml; virsh start ${guest}; rm -rf /run/site`);
+    await run(`import ${guest} --host any --push --yes`);
+    await runs(guest);
+    await run(`set ${guest} --shutdown-timeout 1s`);
+    await write(guest, 1);
+    await run(`snapshot create ${guest} early`);
+    await write(guest, 2);
+    await run(`stop ${guest} --yes`);
+    await run("policy pull /run/site");
+    await sh(`sed -i "/<name>${guest}</,/<.devices>/ s|vda|vdd|" /run/site/*.cf`);
+    await run("policy push /run/site --wait --yes");
+    for (const line of [`start ${guest}`, `snapshot revert ${guest} early --yes`]) await run(line);
+    await runs(guest);
+    for (const line of [`stop ${guest} --yes`, `start ${guest}`]) await run(line);
+    expect(await sh(`virsh domblklist ${guest} | grep -o '^ vd.' | xargs`)).toBe("vdd");
+    expect(await contentsOf(await sh(`virsh domblklist ${guest} | awk '$1 == "vdd" { print $2 }'`))).toBe("01 00");
+  },
+);
 
 test.each([
   ["an incomplete copy", "cut.qcow2", "qcow2", "is incomplete"],

@@ -211,7 +211,7 @@ async function planRevert(subject: TaskGuest, { overlays }: GuestSnapshot, paths
 
 async function overlaysToEmpty(subject: TaskGuest, { name, overlays }: GuestSnapshot): Promise<readonly string[]> {
   const { guest, disks } = subject;
-  if (!overlays.every(({ target, path }) => disks.some((disk) => disk.target === target && disk.file === path)))
+  if (!overlays.every(({ path }) => disks.some(({ file }) => file === path)))
     throw refusal(
       `${name} is an external snapshot, and ${guest} has left its images since; delete the later snapshots first`,
     );
@@ -330,7 +330,7 @@ async function planMerge(subject: TaskGuest, snapshot: GuestSnapshot) {
     const isMergeable = chain.includes(path) ? chain[chain.indexOf(path) + 1] === base : seen === undefined;
     if (!isMergeable || !base.startsWith("/"))
       throw refusal(
-        `${guest} does not use ${path} on the file ${base}; attach it as ${target}, or use \`virsh snapshot-delete\``,
+        `the disk ${target} of ${guest} is not ${path} on the file ${base}; attach it as ${target} again, or use \`virsh snapshot-delete\``,
       );
   }
   const check = new SnapshotCheck(subject);
