@@ -6,7 +6,7 @@
 import { diskSerial, disksByTarget, leftDisks, parseXml, type WrittenDisk } from "@berth/domain-xml";
 import { fileName } from "@berth/model";
 import type { PromisedDisks } from "./ports.ts";
-import { type DiskVersion, rememberedMax } from "./record-extension.ts";
+import { type DiskVersion, type LatestImage, rememberedMax } from "./record-extension.ts";
 import type { StateRecord } from "./state-record.ts";
 import { disksOf, isNewDisk } from "./written-disks.ts";
 
@@ -50,7 +50,9 @@ export function versionsAtStart(record: StateRecord, xml: string, disks: readonl
 export function diskVersions(held: StateRecord | undefined, next: NextDisks): Record<string, DiskVersion> {
   if (held === undefined) return {};
   const versions = new Map(Object.entries(held.extension?.diskVersions ?? {}));
-  for (const [before, after] of pairsOf(held, next)) follow(versions, held, before, after, next);
+  for (const [before, after] of pairsOf(held.disks, next.disks)) follow(versions, held, before, after, next);
+  for (const disk of next.disks.filter(({ source }) => !next.isOpened(source.place)))
+    addOriginals(versions, disk.source.place, originalsFor(disk, held, next));
   const promised = versions.size === 0 ? undefined : next.promised();
   const entries = [...versions].flatMap(([place, version]) => {
     const isUsed = next.disks.some(({ source }) => source.place === place);
@@ -61,12 +63,9 @@ export function diskVersions(held: StateRecord | undefined, next: NextDisks): Re
   return Object.fromEntries(entries.slice(-rememberedMax));
 }
 
-/**
- * Matches the disks of two definitions, by the strongest evidence first. Nothing tells a copy under another target and
- * file name from another disk, so any that comes while one with its serial number goes counts as a copy of that.
- */
-function pairsOf(held: StateRecord, next: NextDisks) {
-  const [gone, added] = [new Set(held.disks), new Set(next.disks)];
+/** Matches the disks of two definitions, by the strongest evidence first. */
+function pairsOf(earlier: readonly WrittenDisk[], later: readonly WrittenDisk[]) {
+  const [gone, added] = [new Set(earlier), new Set(later)];
   const pairs: (readonly [WrittenDisk, WrittenDisk])[] = [];
   const nameOf = ({ source }: WrittenDisk) => fileName(source.place);
   const keys: ((disk: WrittenDisk) => string)[] = [
@@ -83,19 +82,33 @@ function pairsOf(held: StateRecord, next: NextDisks) {
       gone.delete(before);
       added.delete(after);
     }
-  if (gone.size === 0 || added.size === 0) return pairs;
-  for (const [serial, befores] of Map.groupBy(gone, (disk) => serialOf(held.xml, disk))) {
-    const afters = [...added].filter((disk) => serialOf(next.xml, disk) === serial);
-    if (afters.length === befores.length) {
-      pairs.push(...befores.map((before, index) => [before, afters[index] as WrittenDisk] as const));
-      continue;
-    }
-    // A copy keeps the first original that it is paired with, and the last one written is the hardest to pass for.
-    const writtenMs = (disk: WrittenDisk) => lastRunOn(held, disk).writtenMs ?? 0;
-    for (const before of befores.toSorted((one, other) => writtenMs(other) - writtenMs(one)))
-      pairs.push(...afters.map((after) => [before, after] as const));
-  }
   return pairs;
+}
+
+/** Neither a name nor a target proves what a new disk is a copy of, so it is any image that the guest leaves for it. */
+function originalsFor(disk: WrittenDisk, held: StateRecord, next: NextDisks): readonly LatestImage[] {
+  const used = new Set(next.disks.flatMap(({ source, backing }) => [source.place, ...backing]));
+  return held.disks.flatMap((before) => {
+    const { place } = before.source;
+    const version = held.extension?.diskVersions?.[place];
+    const images = isNewDisk(held, place) ? originalsOf(version) : [{ latest: place, ...lastRunOn(held, before) }];
+    const left = images.filter(({ latest }) => !used.has(latest));
+    return left.length > 0 && serialOf(held.xml, before) === serialOf(next.xml, disk) ? left : [];
+  });
+}
+
+export function originalsOf(version: DiskVersion | undefined): readonly LatestImage[] {
+  if (version === undefined) return [];
+  const { is, others = [], ...first } = version;
+  return [first, ...others];
+}
+
+function addOriginals(versions: Map<string, DiskVersion>, place: string, images: readonly LatestImage[]): void {
+  const known = versions.get(place);
+  const unique = new Map([...originalsOf(known).slice(0, 1), ...images].map((image) => [image.latest, image]));
+  const [first, ...others] = unique.values();
+  if (first !== undefined)
+    versions.set(place, { is: known?.is ?? "copy", ...first, ...(others.length > 0 && { others }) });
 }
 
 function follow(
@@ -117,10 +130,9 @@ function follow(
     return;
   if (!next.isOpened(to)) {
     if (from === to || before.backing.includes(to)) return;
-    const { writtenMs, hasSnapshot } = hasRun ? lastRunOn(held, before) : (versions.get(from) ?? {});
+    const [facts] = hasRun ? [lastRunOn(held, before)] : originalsOf(versions.get(from));
     const known = versions.get(to) ?? { is: "copy", latest };
-    const facts = known.latest === latest && { ...(writtenMs && { writtenMs }), ...(hasSnapshot && { hasSnapshot }) };
-    if (to !== latest) versions.set(to, { ...known, ...facts });
+    if (to !== latest) versions.set(to, { ...known, ...(known.latest === latest && facts) });
     return;
   }
   for (const [place, version] of versions)
@@ -137,7 +149,8 @@ function follow(
 
 function lastRunOn({ extension }: StateRecord, { source, backing }: WrittenDisk) {
   const hasSnapshot = extension?.bases?.some(({ path, isWritten }) => isWritten && backing.includes(path));
-  return { writtenMs: extension?.sizes?.[source.place]?.stoppedMs, hasSnapshot };
+  const writtenMs = extension?.sizes?.[source.place]?.stoppedMs;
+  return { ...(writtenMs && { writtenMs }), ...(hasSnapshot && { hasSnapshot }) };
 }
 
 /** A restore, its undoing and a move to a pool choose the disk themselves, and no policy moves it afterward. */

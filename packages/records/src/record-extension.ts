@@ -30,19 +30,24 @@ export interface RecordedSize {
   readonly isShort?: true;
 }
 
-/** An image of a disk whose last writes went to another image. */
-export interface DiskVersion {
-  /**
-   * `copy`: the guest was given it, and has never run on it. `stated`: the guest has left it, but policy has named it
-   * ever since. `left`: the guest has left it, and so has policy.
-   */
-  readonly is: "copy" | "stated" | "left";
-  /** The image that has the last writes. */
+/** An image that has the last writes of a disk. */
+export interface LatestImage {
   readonly latest: string;
   /** The modification time that `latest` had when the guest was stopped. */
   readonly writtenMs?: number;
   /** `latest` is an overlay on another image that the guest has written, which is easily copied in its place. */
   readonly hasSnapshot?: true;
+}
+
+/** An image of a disk whose last writes went to another image. */
+export interface DiskVersion extends LatestImage {
+  /**
+   * `copy`: the guest was given it, and has never run on it. `stated`: the guest has left it, but policy has named it
+   * ever since. `left`: the guest has left it, and so has policy.
+   */
+  readonly is: "copy" | "stated" | "left";
+  /** The other images that the guest leaves when it starts on this one, which may be a copy of any of them. */
+  readonly others?: readonly LatestImage[];
 }
 
 /** libvirt's metadata of a guest's snapshots and backup checkpoints. */

@@ -2,6 +2,7 @@
 import type { GuestId } from "@berth/claims";
 import { mapDisks, parseXml, readDisk, type WrittenDisk, writeXml, writtenChains } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
+import { originalsOf, versionsAtStart } from "../disk-versions.ts";
 import { meantRecord } from "../identity/promise-meaning.ts";
 import type { RecordStore } from "../record-store.ts";
 import type { StateRecord } from "../state-record.ts";
@@ -93,7 +94,12 @@ export function* withheldDisk(
   // After a restore all disks are new, and none of them is an addition.
   if (added.length === 0 || (had.length === 0 && record.disks.length > 0)) return undefined;
   const planned = ports.promisedDisks(record.guest, record)?.planned ?? [];
-  for (const { target, source } of added.filter((disk) => planned.includes(disk.source.place))) {
+  // Without a disk that replaces another, the guest would lack both.
+  const versions = versionsAtStart(record, xml, defined);
+  const replaces = (place: string) =>
+    originalsOf(versions[place]).some(({ latest }) => !placesOf(defined).includes(latest));
+  for (const { target, source } of added) {
+    if (!planned.includes(source.place) || replaces(source.place)) continue;
     const disk = withDisks(xml, (place) => place === source.place);
     const obstacle = yield* addedDiskObstacle(ports, record.guest, disk, placesOf(defined));
     const remedy = `remove that disk from the policy with \`berth detach ${guestWord(record.guest)} --disk ${target}\``;

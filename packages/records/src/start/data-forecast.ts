@@ -162,7 +162,8 @@ export class DataForecast {
     const { claim, isOwnerLate } = this.#ports.guest(record.guest) ?? {};
     const isWriting = claim?.epoch === record.epoch && claim.owner !== null && !isOwnerLate;
     const obstacle = yield* outdatedDisk(this.#ports, record, record.xml, { isWriting });
-    return obstacle && { ...obstacle, why: `${obstacle.why}, or run \`berth accept-data ${guestWord(record.guest)}\`` };
+    const remedy = `${isWriting ? "stop it, start it, and " : ""}run \`berth accept-data ${guestWord(record.guest)}\``;
+    return obstacle && { ...obstacle, why: `${obstacle.why}, or ${remedy}` };
   }
 
   /** The definition of a refused start, for as long as the next start would use it too. */

@@ -1,10 +1,10 @@
 /** Keeps a guest off an image that policy gives it, but that lacks its last writes. */
 
 import { versionHost } from "@berth/claims";
-import { hasLeftByCommand, isStated, versionsAtStart } from "../disk-versions.ts";
+import { hasLeftByCommand, isStated, originalsOf, versionsAtStart } from "../disk-versions.ts";
 import { type FileStamp, type FoundDisk, isSameImage, sourceAt } from "../disks.ts";
 import type { BasePorts, DiskPorts, PolicyPorts } from "../ports.ts";
-import type { DiskVersion } from "../record-extension.ts";
+import type { LatestImage } from "../record-extension.ts";
 import type { StateRecord } from "../state-record.ts";
 import { all, type Task } from "../task.ts";
 import { disksOf, isNewDisk } from "../written-disks.ts";
@@ -34,67 +34,114 @@ export function* outdatedDisk(
   for (const { target, source } of disks) {
     const { place } = source;
     const version = versions[place];
-    if (version === undefined || present.has(version.latest)) continue;
+    if (version === undefined) continue;
     // A revert may return to the image of an internal snapshot, and a restore or `virsh edit` may choose any new one.
     if (version.is === "stated" && record.extension?.history?.revertsTo.includes(place)) continue;
-    const isByPolicy = () =>
-      !hasLeftByCommand(xml, target) && isStated(ports.promisedDisks(record.guest, record), place);
-    // Only the whole definition shows which disk a new one replaces.
-    if (version.is === "copy" && (beside.length > 0 || !isByPolicy())) continue;
-    const latest = record.disks.find((disk) => disk.source.place === version.latest)?.source;
-    const [here, there] = yield* ports.inspectDisks([source, latest ?? sourceAt(version.latest)]);
-    const problem = yield* problemOf(ports, record, version, here as FoundDisk, there as FoundDisk, isWriting);
+    const isNewCopy = () =>
+      // Only the whole definition shows which disks a new one replaces.
+      beside.length === 0 &&
+      !hasLeftByCommand(xml, target) &&
+      isStated(ports.promisedDisks(record.guest, record), place);
+    const images = originalsOf(version)
+      .map((image, index) => ({ ...image, isCopied: index > 0 || version.is === "copy" }))
+      .filter(({ latest, isCopied }) => !present.has(latest) && (!isCopied || isNewCopy()));
+    if (images.length === 0) continue;
+    const sourceOf = ({ latest }: LatestImage) =>
+      record.disks.find((disk) => disk.source.place === latest)?.source ?? sourceAt(latest);
+    const [here, ...found] = yield* ports.inspectDisks([source, ...images.map(sourceOf)]);
+    const originals = images.map((image, index) => originalAt(ports, record, image, found[index] as FoundDisk));
+    const problem = yield* problemOf(ports, here as FoundDisk, originals, isWriting);
     if (problem !== undefined) return { why: `its disk ${place} ${problem}`, source: place, isUnknown: false };
   }
   return undefined;
 }
 
-/** @param there what this host has at the path of the image that the guest last wrote */
-function* problemOf(
-  ports: OutdatedDiskPorts,
+/** An image with a guest's last writes, and what this host has at its path. */
+type Original = ReturnType<typeof originalAt>;
+
+function originalAt(
+  { self }: OutdatedDiskPorts,
   record: StateRecord,
-  { is, latest, writtenMs, hasSnapshot }: DiskVersion,
-  here: FoundDisk,
+  image: LatestImage & { readonly isCopied: boolean },
   there: FoundDisk,
-  isWriting: boolean,
-): Task<string | undefined> {
-  const trustsTime = is === "copy" && !hasSnapshot;
-  // Other checks report a disk that is missing, and a device has no time by which to judge a new copy.
-  const isTimeless = here.status.is === "present" && here.stamp === undefined;
-  if (here.status.is === "missing" || isSameImage(here, there) || (trustsTime && isTimeless)) return undefined;
-  const last = `the guest last wrote to ${hasSnapshot ? "the snapshot overlay " : ""}${latest}`;
-  const remedy = hasSnapshot
-    ? "name that overlay in the policy, with its format"
-    : "name that one in the policy, or repeat the copy if this is one";
+) {
+  const { latest, hasSnapshot, isCopied } = image;
   // Whatever an empty mount point or another host's local storage has at that path says nothing about the image.
   const isAway =
     there.status.is === "unknown" ||
     there.mount !== (record.extension?.mounts?.[latest] ?? there.mount) ||
-    (!there.shared && record.host !== versionHost(ports.self));
-  if (isAway || there.status.is === "missing") {
-    if (here.stamp !== undefined && writtenMs !== undefined && isOlder(here.stamp, writtenMs))
-      return `is outdated: ${last} after this file was made; bring that one back`;
-    const isProven = trustsTime && writtenMs !== undefined && here.stamp !== undefined;
-    return isAway && !isProven ? `may be outdated: ${last}, whose storage is missing here; bring that back` : undefined;
+    (!there.shared && record.host !== versionHost(self));
+  return {
+    ...image,
+    there,
+    isAway,
+    isGone: isAway || there.status.is === "missing",
+    trustsTime: isCopied && !hasSnapshot,
+  };
+}
+
+/** An image passes if it is the same as one of the originals, or if none of them has later writes. */
+function* problemOf(
+  ports: OutdatedDiskPorts,
+  here: FoundDisk,
+  originals: readonly Original[],
+  isWriting: boolean,
+): Task<string | undefined> {
+  // Other checks report a disk that is missing.
+  if (here.status.is === "missing" || originals.some((original) => hasSameStamp(here, original))) return undefined;
+  const [doubt] = originals.flatMap((original) => doubtAbout(here, original) ?? []);
+  if (doubt === undefined) return undefined;
+  // The times prove no more: `touch` makes an original look copied back, and two servers' clocks can differ.
+  const alike = originals.filter(
+    ({ isGone, there }) => !isGone && here.stamp && there.stamp?.bytes === here.stamp.bytes,
+  );
+  const compared = isWriting || alike.length === 0 ? [] : [here, ...alike.map(({ there }) => there)];
+  const digests = yield* all(compared.map(({ path = "" }) => ports.imageDigest(path)));
+  if (digests[0] !== undefined && digests.includes(digests[0], 1)) return undefined;
+  return (digests.includes(undefined) && doubt.whileComparing) || doubt.why;
+}
+
+function hasSameStamp(here: FoundDisk, { there, isAway, isGone, trustsTime, writtenMs }: Original): boolean {
+  if (isSameImage(here, there)) return true;
+  const lastMs = isGone ? writtenMs : there.stamp?.modifiedMs;
+  if (here.stamp === undefined || lastMs === undefined || (isAway && !trustsTime)) return false;
+  const { bytes, modifiedMs } = here.stamp;
+  const isSameTime = modifiedMs === lastMs || (trustsTime && modifiedMs === wholeSeconds(lastMs));
+  return isSameTime && (isGone || bytes === there.stamp?.bytes);
+}
+
+function doubtAbout(here: FoundDisk, original: Original): { why: string; whileComparing?: string } | undefined {
+  const { latest, writtenMs, hasSnapshot, there, isAway, isGone, trustsTime } = original;
+  // A device has no time by which to judge a new copy.
+  if (trustsTime && here.status.is === "present" && here.stamp === undefined) return undefined;
+  const last = `the guest last wrote to ${hasSnapshot ? "the snapshot overlay " : ""}${latest}`;
+  if (isGone) {
+    const isComparable = here.stamp !== undefined && writtenMs !== undefined;
+    if (isComparable && isOlder(here.stamp, writtenMs))
+      return { why: `is outdated: ${last} after this file was made; bring that one back` };
+    const why = `may be outdated: ${last}, whose storage is missing here; bring that back`;
+    return isAway && !(trustsTime && isComparable) ? { why } : undefined;
   }
   if (here.status.is !== "present" || there.status.is !== "present")
-    return `may be outdated: ${last}, and the agent cannot examine both; let it read their directories`;
+    return { why: `may be outdated: ${last}, and the agent cannot examine both; let it read their directories` };
   if (here.stamp === undefined || there.stamp === undefined)
-    return trustsTime ? undefined : `may be outdated: ${last}; name that one in the policy`;
-  const [isEarlier, isSameSize] = [isOlder(here.stamp, there.stamp.modifiedMs), here.stamp.bytes === there.stamp.bytes];
-  if (trustsTime ? !isEarlier : isSameSize && here.stamp.modifiedMs === there.stamp.modifiedMs) return undefined;
-  // The times prove no more: `touch` makes an original look copied back, and two servers' clocks can differ.
-  const digests =
-    isSameSize && !isWriting ? yield* all([here, there].map(({ path = "" }) => ports.imageDigest(path))) : [];
-  const [one, other] = digests;
-  if (one !== undefined && one === other) return undefined;
-  if (isEarlier) return `is outdated: ${last}, which is newer; ${remedy}`;
-  return digests.includes(undefined)
-    ? `may be outdated: ${last}, and the two are still being compared`
-    : `may be outdated: ${last}, which has other content; ${remedy}`;
+    return trustsTime ? undefined : { why: `may be outdated: ${last}; name that one in the policy` };
+  const remedy = hasSnapshot
+    ? "name that overlay in the policy, with its format"
+    : "name that one in the policy, or repeat the copy if this is one";
+  if (isOlder(here.stamp, there.stamp.modifiedMs)) return { why: `is outdated: ${last}, which is newer; ${remedy}` };
+  if (trustsTime) return undefined;
+  return {
+    why: `may be outdated: ${last}, which has other content; ${remedy}`,
+    whileComparing: `may be outdated: ${last}, and the two are still being compared`,
+  };
+}
+
+function isOlder({ modifiedMs }: FileStamp, thanMs: number): boolean {
+  return modifiedMs < thanMs && modifiedMs !== wholeSeconds(thanMs);
 }
 
 /** Tools such as tar and scp keep only the whole seconds of a file's time. */
-function isOlder({ modifiedMs }: FileStamp, thanMs: number): boolean {
-  return modifiedMs < thanMs && modifiedMs !== thanMs - (thanMs % 1_000);
+function wholeSeconds(timeMs: number): number {
+  return timeMs - (timeMs % 1_000);
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { diskVersions, pendingMoves, versionsAtStart } from "../../src/disk-versions.ts";
+import { diskVersions, originalsOf, pendingMoves, versionsAtStart } from "../../src/disk-versions.ts";
 import type { FoundDisk } from "../../src/disks.ts";
 import type { RecordExtension } from "../../src/record-extension.ts";
 import { unopenedImages } from "../../src/recorder/unopened-images.ts";
@@ -57,11 +57,12 @@ test("a move is pending while the definition names another image than the one wi
 });
 
 test.each([
-  ["", { "/a": { is: "left", latest: "/b" } }],
+  ["", { "/a": { is: "left", latest: "/new/a" } }],
   ["<serial>berth-vdc</serial>", {}],
 ])("a disk is followed to another target, unless `berth attach` has added it: %j", (serial, expected) => {
-  const xml = definition("/b").replace("vda", "vdc").replace("</disk>", `${serial}$&`);
-  const next = { xml, disks: [disk("/b", { target: "vdc" })], isOpened: () => true, promised: () => promising("/b") };
+  const xml = definition("/new/a").replace("vda", "vdc").replace("</disk>", `${serial}$&`);
+  const disks = [disk("/new/a", { target: "vdc" })];
+  const next = { xml, disks, isOpened: () => true, promised: () => promising("/new/a") };
   expect(diskVersions(onDisk({ disks: [disk("/a")] }), next)).toEqual(expected);
 });
 
@@ -209,20 +210,48 @@ function withDisks(list: string) {
 test.each([
   ["another target and name", "vda=/a vdb=/b", "vda=/a vdc=/x", "/x /b"],
   ["another bus and name", "vda=/a vdb=/b", "vdb=/b sda=/x", "/x /a"],
-  ["two of them", "vda=/a vdb=/b vdc=/c", "vda=/a sda=/x sdb=/y", "/x /b, /y /c"],
-  ["swapped targets", "vda=/a vdb=/b", "vda=/new/b vdb=/new/a", "/new/a /a, /new/b /b"],
-  ["equal file names", "vda=/a/d vdb=/b/d", "vdb=/y/d vda=/x/d", "/x/d /a/d, /y/d /b/d"],
+  ["two of them", "vda=/a vdb=/b vdc=/c", "vda=/a sda=/x sdb=/y", "/x /b /c, /y /b /c"],
+  ["swapped targets", "vda=/a vdb=/b", "vda=/new/b vdb=/new/a", "/new/a /a /b, /new/b /b /a"],
   ["the target of a disk that stays", "vda=/a vdb=/b", "vda=/b vdb=/x", "/x /a"],
-  ["a further disk at the same time", "vda=/a vdb=/b", "vda=/a vdc=/x vdd=/y", "/x /b, /y /b"],
-  ["a removal at the same time", "vda=/a vdb=/b vdc=/c", "vda=/a vdd=/x", "/x /c"],
+  ["the target of a disk that goes", "vda=/a vdb=/b vdc=/c", "vda=/a vdb=/x", "/x /b /c"],
+  ["a blank disk at its former target", "vda=/a vdb=/b", "vda=/a vdb=/x vdc=/y", "/x /b, /y /b"],
   ["the same serial number", "vda=/a vdb=/b#1 vdc=/c#2", "vda=/a vdd=/x#2 vde=/y#1", "/x /c, /y /b"],
   ["another serial number", "vda=/a vdb=/b#1", "vda=/a vdc=/x", ""],
   ["no removal", "vda=/a", "vda=/a vdb=/x", ""],
-])("a copy is matched with its original in spite of %s", (_, before, after, expected) => {
-  const held = onDisk({ ...withDisks(before), extension: { sizes: { "/b": size(1), "/c": size(2) } } });
+])("a new disk with %s is compared with each image that it may be a copy of", (_, before, after, expected) => {
   const { xml, disks } = withDisks(after);
-  const pairs = Object.entries(versionsAtStart(held, xml, disks)).map(([place, { latest }]) => `${place} ${latest}`);
-  expect(pairs.sort().join(", ")).toBe(expected);
+  const versions = versionsAtStart(onDisk(withDisks(before)), xml, disks);
+  // The same must hold once the home has recorded the new definition.
+  const unopened = disks.map(({ source }) => source.place).filter((place) => !before.includes(`=${place}`));
+  const atHome = versionsAtStart(onDisk({ xml, disks, extension: { unopened, diskVersions: versions } }), xml, disks);
+  const lines = Object.entries(versions).map(([place, version]) =>
+    [place, ...originalsOf(version).map(({ latest }) => latest)].join(" "),
+  );
+  expect([lines.sort().join(", "), atHome]).toEqual([expected, versions]);
+});
+
+test.each([
+  ["newer than both", file(7_000, 3), [], /^$/],
+  ["older than one", file(4_000, 3), [], /is outdated.*\/busy/],
+  ["as old and as long as the idle one", file(2_500, 1), [], /^$/],
+  ["older than one, and with the content of the other", file(4_000, 1), ["x", "x"], /^$/],
+  ["older than one, and with other content than the other", file(4_000, 1), ["x", "y"], /is outdated.*\/busy/],
+])("a guest that leaves two images starts or not on a disk that is %s", (_, copy, digests, obstacle) => {
+  const { world, check, finish } = startingHost(onDisk({ host: "h2", ...withDisks("vda=/idle vdb=/busy") }));
+  world.files.set("/next", { ...copy, ids: ["next"] });
+  world.files.set("/idle", { ...file(2_500, 1), ids: ["idle"] }).set("/busy", { ...file(5_500, 2), ids: ["busy"] });
+  for (const [index, digest] of digests.entries()) world.digests.set(["/next", "/idle"][index] as string, digest);
+  world.promisedDisks = promising("/next");
+  expect(finish(check.checkChain("db1", definition("/next"))).obstacle ?? "").toMatch(obstacle);
+});
+
+test("no remedy detaches a disk that replaces another", () => {
+  const extension = returning("left");
+  const { world, check, finish } = startingHost(onDisk({ host: "h2", ...withDisks("vda=/a vdc=/last"), extension }));
+  world.files.set("/a", file(3)).set("/next", file(1)).set("/last", file(2, 2));
+  world.promisedDisks = promising("/a", "/next");
+  const { obstacle, remedy } = finish(check.checkChain("db1", withDisks("vda=/a vdb=/next").xml));
+  expect([obstacle, remedy]).toEqual([expect.stringContaining("is outdated"), undefined]);
 });
 
 const claim = { owner: "h2", inc: 1, epoch: 1, runId: "" };
@@ -230,7 +259,7 @@ const claim = { owner: "h2", inc: 1, epoch: 1, runId: "" };
 test.each([
   ["runs", { claim }, file(4_000), /is outdated.*accept-data/],
   ["runs, and has not written since the copy", { claim }, file(6_000), /^$/],
-  ["has lost its host, and left an equal image", { claim, isOwnerLate: true }, file(4_000), /^$/],
+  ["has lost its host, and left an equal image", { claim, isOwnerLate: true as const }, file(4_000), /^$/],
 ])("the forecast judges the copy to which policy moves a guest that %s", (_, view, copy, obstacle) => {
   const record = onDisk({ host: "h2", epoch: 1, xml: definition("/next"), disks: [disk("/last", { ids: ["last"] })] });
   const { world, check, finish } = startingHost(record);

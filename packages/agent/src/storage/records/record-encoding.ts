@@ -39,6 +39,8 @@ const size = z.object({
   stoppedMs: z.number().exactOptional(),
   isShort: flag,
 });
+const latestImage = z.object({ latest: text, writtenMs: z.number().exactOptional(), hasSnapshot: flag });
+
 const extensionSchema: z.ZodType<RecordExtension & { readonly sizesOf?: string }> = z.looseObject({
   id: text.exactOptional(),
   wasRemoved: flag,
@@ -57,12 +59,7 @@ const extensionSchema: z.ZodType<RecordExtension & { readonly sizesOf?: string }
   diskVersions: z
     .record(
       text,
-      z.object({
-        is: z.enum(["copy", "stated", "left"]),
-        latest: text,
-        writtenMs: z.number().exactOptional(),
-        hasSnapshot: flag,
-      }),
+      latestImage.extend({ is: z.enum(["copy", "stated", "left"]), others: z.array(latestImage).exactOptional() }),
     )
     .exactOptional(),
   switching: z
