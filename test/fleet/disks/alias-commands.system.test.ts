@@ -217,7 +217,8 @@ test("a copy under another target and file name is still a copy, and the forecas
   await sh("cp -p split-data.raw big.raw");
   await write("split", 5, "0 1M", 1);
   await editPolicy("/<name>split</,/<.devices>/ { s|split-data.raw|big.raw|; s|vdb|vdc|; }");
-  await expect.poll(() => run("describe split"), soon).toContain(`${nasPath}/big.raw is outdated`);
+  const forecast = async () => (await berth(fleet().host("h1"), "plan --without h1 -o json")).stdout;
+  await expect.poll(forecast, soon).toContain(`${nasPath}/big.raw is outdated`);
   expect(await sh("virsh domblklist split")).toContain("split-data.raw");
   await run("stop split --yes");
   await run("start split --no-wait");
