@@ -22,11 +22,12 @@ import { hasNewerFirmware, presentTargets } from "@berth/records/backups/restore
 import { isStated, pendingMoves } from "@berth/records/disk-versions";
 import type { StoredRecord } from "@berth/records/state-record";
 import { idOf } from "@berth/records/state-record";
-import { uuidIn } from "@berth/records/written-disks";
+import { disksOf, uuidIn } from "@berth/records/written-disks";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { Pool } from "@berth/runtime/config/pool";
 import { imageFiles } from "@berth/storage";
 import { BackupImages, readImageAsAnyUser } from "@berth/storage/backups";
+import { nextDefinition } from "../../guests/definitions/next-definition.ts";
 import { promisedDisks } from "../../storage/records/promised-disks.ts";
 import { requireSpace, withinReserve } from "../shared/free-space.ts";
 import { planCreation } from "../shared/job-files.ts";
@@ -70,10 +71,17 @@ interface Destination extends BackedUpDisk {
 /** The restore would keep the image that the definition names, and its undoing would return to that one. */
 async function requireNoMove({ deps, guest }: Subject, record: StoredRecord): Promise<void> {
   const promise = deps.policy.promises.get(guest);
-  for (const { target, place, latest } of pendingMoves(record)) {
+  // The record of a stopped guest has a change of the policy only once a start was tried.
+  const next = await nextDefinition(deps, guest);
+  const targets = disksOf(record.xml).map(({ target }) => target);
+  for (const { target, place, latest } of [
+    ...pendingMoves(record),
+    ...(next ? pendingMoves(record, writeXml(next)) : []),
+  ]) {
     if (promise === undefined || !isStated(promisedDisks(promise, record), place)) continue;
     const [there] = await inspect(deps, [record.disks.find(({ source }) => source.place === latest)?.source ?? latest]);
-    if (there?.status.is === "present")
+    // Policy would add a disk with a new target to the restored ones.
+    if (there?.status.is === "present" || !targets.includes(target))
       throw refusal(
         `policy moves the disk ${target} of ${guest} from ${latest} to ${place}; complete that with a start, or undo it in the policy`,
       );

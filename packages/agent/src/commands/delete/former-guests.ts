@@ -42,7 +42,8 @@ export async function listFormerGuests(deps: TaskDependencies): Promise<readonly
     if (present.has(id)) continue;
     const disks = guest?.record ? await remainingDisks(deps, guest.record) : (guest?.disks ?? []);
     if (disks.length === 0 && last === undefined) continue;
-    const replaced = guest?.record && disks.length > 0 ? pendingMoves(guest.record).map(({ latest }) => latest) : [];
+    const replaced =
+      guest?.record && disks.length > 0 ? [...new Set(pendingMoves(guest.record).map(({ latest }) => latest))] : [];
     const found = replaced.length === 0 ? [] : await inspect(deps, replaced);
     items.push({
       name: lastName,
