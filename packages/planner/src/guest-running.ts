@@ -24,6 +24,7 @@ import {
   newElement,
   type PartChange,
   parseXml,
+  sameImageName,
   seededMac,
   sizeKib,
   textOf,
@@ -113,10 +114,13 @@ function replacesSeededInterface({ element }: PartChange, wanted: XmlElement, no
 /** Whether the change is one half of replacing a disk with what may be its copy under another target. */
 function replacesDisk({ how, element }: PartChange, wanted: XmlElement, now: XmlElement): boolean {
   if (element.name !== "disk" || how === "update" || !isWritableDisk(element)) return false;
-  const [own, other] = (how === "attach" ? [wanted, now] : [now, wanted]).map(disksByTarget);
-  return [...(other ?? [])].some(
-    ([target, disk]) => !own?.has(target) && isWritableDisk(disk) && diskSerial(disk) === diskSerial(element),
-  );
+  const [own, other] =
+    how === "attach" ? [disksByTarget(wanted), disksByTarget(now)] : [disksByTarget(now), disksByTarget(wanted)];
+  return [...other].some(([target, disk]) => {
+    const counterpart = own.get(target);
+    const isKept = counterpart !== undefined && sameImageName(counterpart, disk);
+    return !isKept && isWritableDisk(disk) && diskSerial(disk) === diskSerial(element);
+  });
 }
 
 function partCall({ call, how, element }: PartChange, differences: readonly Difference[], now: XmlElement) {

@@ -368,3 +368,11 @@ test("a disk whose former target returns, as by a revert, is not defined twice",
   const disks = disksByTarget(model.domains.get("g")?.inactive as XmlElement);
   expect(["vdb", "vdc"].filter((target) => disks.has(target))).toEqual(["vdc"]);
 });
+
+test("a running guest gets no further disk while another is to leave its image", () => {
+  const model = new LibvirtModel();
+  converge(model, policy(original));
+  const [first] = converge(model, policy(file("/ssd/blank.img") + file("/ssd/copy.img").replace("vdb", "vdc")));
+  expect(first.steps.filter((step) => step.kind === "change-device" && step.how === "attach")).toEqual([]);
+  expect(first.pending?.map(({ why }) => why)).toContainEqual(expect.stringContaining("replaces another"));
+});

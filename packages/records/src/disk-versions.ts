@@ -24,16 +24,15 @@ export function isStated(promised: PromisedDisks | undefined, place: string): bo
   return places.includes(place) || (builtFile !== undefined && place.endsWith(`/${builtFile}`));
 }
 
-/** Returns the disks of the recorded definition that are to replace the images with the guest's last writes. */
-export function pendingMoves(record: StateRecord) {
-  const disks = disksOf(record.xml);
-  const versions = versionsAtStart(record, record.xml, disks);
+/** Returns the disks of a definition that are to replace images with the guest's last writes, once for each image. */
+export function pendingMoves(record: StateRecord, xml = record.xml) {
+  const disks = disksOf(xml);
+  const versions = versionsAtStart(record, xml, disks);
   return disks.flatMap(({ target, source: { place } }) => {
-    const { latest, is } = versions[place] ?? {};
-    const isRestored = is === "copy" && hasLeftByCommand(record.xml, target);
-    return latest === undefined || isRestored || disks.some(({ source }) => source.place === latest)
-      ? []
-      : { target, place, latest };
+    const isRestored = versions[place]?.is === "copy" && hasLeftByCommand(xml, target);
+    return originalsOf(isRestored ? undefined : versions[place])
+      .filter(({ latest }) => !disks.some(({ source }) => source.place === latest))
+      .map(({ latest }) => ({ target, place, latest }));
   });
 }
 
@@ -51,8 +50,20 @@ export function diskVersions(held: StateRecord | undefined, next: NextDisks): Re
   if (held === undefined) return {};
   const versions = new Map(Object.entries(held.extension?.diskVersions ?? {}));
   for (const [before, after] of pairsOf(held.disks, next.disks)) follow(versions, held, before, after, next);
-  for (const disk of next.disks.filter(({ source }) => !next.isOpened(source.place)))
-    addOriginals(versions, disk.source.place, originalsFor(disk, held, next));
+  const added = next.disks.filter(({ source }) => !next.isOpened(source.place) || isNewDisk(held, source.place));
+  const paired = added.map(({ source }) => versions.get(source.place)?.latest);
+  const rank = ({ latest }: LatestImage) => Number(paired.includes(latest));
+  for (const disk of added) {
+    const originals = originalsFor(disk, held, next).toSorted((one, other) => rank(one) - rank(other));
+    if (!next.isOpened(disk.source.place)) addOriginals(versions, disk.source.place, originals);
+    else if (!held.disks.some(({ backing }) => backing.includes(disk.source.place)))
+      leave(
+        versions,
+        originals.flatMap(({ latest }) => (versions.has(latest) ? [] : latest)),
+        disk,
+        next,
+      );
+  }
   const promised = versions.size === 0 ? undefined : next.promised();
   const entries = [...versions].flatMap(([place, version]) => {
     const isUsed = next.disks.some(({ source }) => source.place === place);
@@ -139,11 +150,22 @@ function follow(
     if (version.latest === latest) versions.set(place, { is: version.is, latest: to });
   const used = new Set(next.disks.flatMap(({ source, backing }) => [source.place, ...backing]));
   const left = (hasRun ? [from, ...before.backing] : [latest]).filter((place) => !used.has(place));
-  if (left.length === 0 || before.backing.includes(to) || hasLeftByCommand(next.xml, after.target)) return;
-  const promised = next.promised();
+  if (!before.backing.includes(to)) leave(versions, left, after, next, latest);
+}
+
+/** Notes the images that the guest has left for a disk. @param top the one of them that it wrote, if not all */
+function leave(
+  versions: Map<string, DiskVersion>,
+  left: readonly string[],
+  disk: WrittenDisk,
+  next: NextDisks,
+  top?: string,
+): void {
+  if (left.length === 0 || hasLeftByCommand(next.xml, disk.target)) return;
+  const [promised, latest] = [next.promised(), disk.source.place];
   for (const place of left) {
-    if (isStated(promised, place)) versions.set(place, { is: "stated", latest: to });
-    else if (place === latest && isStated(promised, to)) versions.set(place, { is: "left", latest: to });
+    if (isStated(promised, place)) versions.set(place, { is: "stated", latest });
+    else if (place === (top ?? place) && isStated(promised, latest)) versions.set(place, { is: "left", latest });
   }
 }
 

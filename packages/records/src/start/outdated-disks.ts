@@ -31,6 +31,8 @@ export function* outdatedDisk(
   if (record === undefined || !disks.some(({ source }) => isNewDisk(record, source.place))) return undefined;
   const versions = versionsAtStart(record, xml, disks);
   const present = new Set([...beside, ...disks.flatMap(({ source, backing }) => [source.place, ...backing])]);
+  const presumed = disks.map(({ source }) => versions[source.place]?.latest);
+  const accounted = new Set<string>();
   for (const { target, source } of disks) {
     const { place } = source;
     const version = versions[place];
@@ -43,28 +45,38 @@ export function* outdatedDisk(
       !hasLeftByCommand(xml, target) &&
       isStated(ports.promisedDisks(record.guest, record), place);
     const images = originalsOf(version)
-      .map((image, index) => ({ ...image, isCopied: index > 0 || version.is === "copy" }))
+      .map((image, index) => ({
+        ...image,
+        isPresumed: index === 0,
+        isCopied: index > 0 || version.is === "copy",
+        isTaken: accounted.has(image.latest) || (index > 0 && presumed.includes(image.latest)),
+      }))
       .filter(({ latest, isCopied }) => !present.has(latest) && (!isCopied || isNewCopy()));
     if (images.length === 0) continue;
     const sourceOf = ({ latest }: LatestImage) =>
       record.disks.find((disk) => disk.source.place === latest)?.source ?? sourceAt(latest);
     const [here, ...found] = yield* ports.inspectDisks([source, ...images.map(sourceOf)]);
     const originals = images.map((image, index) => originalAt(ports, record, image, found[index] as FoundDisk));
-    const problem = yield* problemOf(ports, here as FoundDisk, originals, isWriting);
+    const { problem, sameAs } = yield* judge(ports, here as FoundDisk, originals, isWriting);
     if (problem !== undefined) return { why: `its disk ${place} ${problem}`, source: place, isUnknown: false };
+    if (sameAs !== undefined) accounted.add(sameAs.latest);
   }
   return undefined;
+}
+
+interface Candidate extends LatestImage {
+  /** It is the likeliest original of the disk, as by its file name or its target. */
+  readonly isPresumed: boolean;
+  /** The disk is new to the guest, and no image to which it returns. */
+  readonly isCopied: boolean;
+  /** Another disk takes its place, so a likeness to it is chance, as between two blank images. */
+  readonly isTaken: boolean;
 }
 
 /** An image with a guest's last writes, and what this host has at its path. */
 type Original = ReturnType<typeof originalAt>;
 
-function originalAt(
-  { self }: OutdatedDiskPorts,
-  record: StateRecord,
-  image: LatestImage & { readonly isCopied: boolean },
-  there: FoundDisk,
-) {
+function originalAt({ self }: OutdatedDiskPorts, record: StateRecord, image: Candidate, there: FoundDisk) {
   const { latest, hasSnapshot, isCopied } = image;
   // Whatever an empty mount point or another host's local storage has at that path says nothing about the image.
   const isAway =
@@ -81,32 +93,34 @@ function originalAt(
 }
 
 /** An image passes if it is the same as one of the originals, or if none of them has later writes. */
-function* problemOf(
+function* judge(
   ports: OutdatedDiskPorts,
   here: FoundDisk,
   originals: readonly Original[],
   isWriting: boolean,
-): Task<string | undefined> {
+): Task<{ readonly problem?: string; readonly sameAs?: Original }> {
   // Other checks report a disk that is missing.
-  if (here.status.is === "missing" || originals.some((original) => hasSameStamp(here, original))) return undefined;
+  if (here.status.is === "missing") return {};
+  const free = originals.filter(({ isTaken }) => !isTaken);
+  const stamped = free.find((original) => hasSameStamp(here, original));
+  if (stamped !== undefined) return { sameAs: stamped };
   const [doubt] = originals.flatMap((original) => doubtAbout(here, original) ?? []);
-  if (doubt === undefined) return undefined;
+  if (doubt === undefined) return {};
   // The times prove no more: `touch` makes an original look copied back, and two servers' clocks can differ.
-  const alike = originals.filter(
-    ({ isGone, there }) => !isGone && here.stamp && there.stamp?.bytes === here.stamp.bytes,
-  );
+  const alike = free.filter(({ isGone, there }) => !isGone && here.stamp && there.stamp?.bytes === here.stamp.bytes);
   const compared = isWriting || alike.length === 0 ? [] : [here, ...alike.map(({ there }) => there)];
   const digests = yield* all(compared.map(({ path = "" }) => ports.imageDigest(path)));
-  if (digests[0] !== undefined && digests.includes(digests[0], 1)) return undefined;
-  return (digests.includes(undefined) && doubt.whileComparing) || doubt.why;
+  const sameAs = alike.find((_, index) => digests[0] !== undefined && digests[index + 1] === digests[0]);
+  return sameAs ? { sameAs } : { problem: (digests.includes(undefined) && doubt.whileComparing) || doubt.why };
 }
 
-function hasSameStamp(here: FoundDisk, { there, isAway, isGone, trustsTime, writtenMs }: Original): boolean {
+function hasSameStamp(here: FoundDisk, original: Original): boolean {
+  const { there, isAway, isGone, isPresumed, trustsTime, writtenMs } = original;
   if (isSameImage(here, there)) return true;
   const lastMs = isGone ? writtenMs : there.stamp?.modifiedMs;
   if (here.stamp === undefined || lastMs === undefined || (isAway && !trustsTime)) return false;
   const { bytes, modifiedMs } = here.stamp;
-  const isSameTime = modifiedMs === lastMs || (trustsTime && modifiedMs === wholeSeconds(lastMs));
+  const isSameTime = modifiedMs === lastMs || (isPresumed && trustsTime && modifiedMs === wholeSeconds(lastMs));
   return isSameTime && (isGone || bytes === there.stamp?.bytes);
 }
 
@@ -115,10 +129,11 @@ function doubtAbout(here: FoundDisk, original: Original): { why: string; whileCo
   // A device has no time by which to judge a new copy.
   if (trustsTime && here.status.is === "present" && here.stamp === undefined) return undefined;
   const last = `the guest last wrote to ${hasSnapshot ? "the snapshot overlay " : ""}${latest}`;
+  const verdict = original.isPresumed ? "is outdated" : "may be an outdated copy";
   if (isGone) {
     const isComparable = here.stamp !== undefined && writtenMs !== undefined;
     if (isComparable && isOlder(here.stamp, writtenMs))
-      return { why: `is outdated: ${last} after this file was made; bring that one back` };
+      return { why: `${verdict}: ${last} after this file was made; bring that one back` };
     const why = `may be outdated: ${last}, whose storage is missing here; bring that back`;
     return isAway && !(trustsTime && isComparable) ? { why } : undefined;
   }
@@ -129,7 +144,7 @@ function doubtAbout(here: FoundDisk, original: Original): { why: string; whileCo
   const remedy = hasSnapshot
     ? "name that overlay in the policy, with its format"
     : "name that one in the policy, or repeat the copy if this is one";
-  if (isOlder(here.stamp, there.stamp.modifiedMs)) return { why: `is outdated: ${last}, which is newer; ${remedy}` };
+  if (isOlder(here.stamp, there.stamp.modifiedMs)) return { why: `${verdict}: ${last}, which is newer; ${remedy}` };
   if (trustsTime) return undefined;
   return {
     why: `may be outdated: ${last}, which has other content; ${remedy}`,

@@ -214,6 +214,7 @@ test.each([
   ["swapped targets", "vda=/a vdb=/b", "vda=/new/b vdb=/new/a", "/new/a /a /b, /new/b /b /a"],
   ["the target of a disk that stays", "vda=/a vdb=/b", "vda=/b vdb=/x", "/x /a"],
   ["the target of a disk that goes", "vda=/a vdb=/b vdc=/c", "vda=/a vdb=/x", "/x /b /c"],
+  ["another disk's move at the same time", "vda=/a vdb=/b", "vda=/y vdc=/x", "/x /b /a, /y /a /b"],
   ["a blank disk at its former target", "vda=/a vdb=/b", "vda=/a vdb=/x vdc=/y", "/x /b, /y /b"],
   ["the same serial number", "vda=/a vdb=/b#1 vdc=/c#2", "vda=/a vdd=/x#2 vde=/y#1", "/x /c, /y /b"],
   ["another serial number", "vda=/a vdb=/b#1", "vda=/a vdc=/x", ""],
@@ -232,10 +233,15 @@ test.each([
 
 test.each([
   ["newer than both", file(7_000, 3), [], /^$/],
-  ["older than one", file(4_000, 3), [], /is outdated.*\/busy/],
+  ["older than one", file(4_000, 3), [], /may be an outdated copy.*\/busy/],
   ["as old and as long as the idle one", file(2_500, 1), [], /^$/],
   ["older than one, and with the content of the other", file(4_000, 1), ["x", "x"], /^$/],
-  ["older than one, and with other content than the other", file(4_000, 1), ["x", "y"], /is outdated.*\/busy/],
+  [
+    "older than one, and with other content than the other",
+    file(4_000, 1),
+    ["x", "y"],
+    /may be an outdated copy.*\/busy/,
+  ],
 ])("a guest that leaves two images starts or not on a disk that is %s", (_, copy, digests, obstacle) => {
   const { world, check, finish } = startingHost(onDisk({ host: "h2", ...withDisks("vda=/idle vdb=/busy") }));
   world.files.set("/next", { ...copy, ids: ["next"] });
@@ -243,6 +249,31 @@ test.each([
   for (const [index, digest] of digests.entries()) world.digests.set(["/next", "/idle"][index] as string, digest);
   world.promisedDisks = promising("/next");
   expect(finish(check.checkChain("db1", definition("/next"))).obstacle ?? "").toMatch(obstacle);
+});
+
+test.each([
+  ["its target", "vda=/x vdb=/y"],
+  ["no name or target", "sda=/x sdb=/y"],
+])("an outdated copy that has %s does not pass as a second copy of an idle disk", (_, disks) => {
+  const { world, check, finish } = startingHost(onDisk({ host: "h2", ...withDisks("vda=/idle vdb=/busy") }));
+  for (const path of ["/idle", "/x", "/y"]) world.files.set(path, { ...file(2_500), ids: [path] });
+  world.files.set("/busy", { ...file(5_500), ids: ["busy"] });
+  for (const path of ["/idle", "/x", "/y", "/busy"]) world.digests.set(path, path === "/busy" ? "written" : "blank");
+  world.promisedDisks = promising("/x", "/y");
+  const obstacle = () => finish(check.checkChain("db1", withDisks(disks).xml)).obstacle;
+  expect(obstacle()).toMatch(/\/y .*outdated.*\/busy/);
+  world.files.set("/y", { ...file(5_500), ids: ["/y"] });
+  expect(obstacle()).toBeUndefined();
+});
+
+test("the record remembers an image that the guest has left for one with another name and target", () => {
+  const next = { ...withDisks("vda=/a vdc=/x"), isOpened: () => true, promised: () => promising("/a", "/x") };
+  expect(diskVersions(onDisk(withDisks("vda=/a vdb=/b")), next)).toEqual({ "/b": { is: "left", latest: "/x" } });
+});
+
+test("a move is pending for each image that the next definition lacks", () => {
+  const moves = pendingMoves(onDisk(withDisks("vda=/a vdb=/b")), withDisks("vdc=/x").xml);
+  expect(moves.map(({ latest }) => latest)).toEqual(["/a", "/b"]);
 });
 
 test("no remedy detaches a disk that replaces another", () => {
