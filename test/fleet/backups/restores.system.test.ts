@@ -163,7 +163,11 @@ test("a guest is not restored while policy moves its disk, since an undo would r
   await backups.site.sh("cp notes.qcow2 early.qcow2");
   await backups.editPolicy("s|/notes.qcow2|/early.qcow2|");
   await vi.waitFor(() => backups.onAll("grep -q early.qcow2 /var/lib/berth/definitions/notes.definition"), soon);
-  expect(await backups.refusal("restore notes --yes")).toContain(`from ${nasPath}/notes.qcow2 to ${nasPath}/early`);
+  expect(await backups.refusal("restore notes --yes")).toContain(`moves notes off ${nasPath}/notes.qcow2`);
+  await backups.editPolicy("s|/early.qcow2|/notes.qcow2|");
+  await backups.berth("stop notes --yes");
+  await backups.editPolicy("s|/notes.qcow2|/early.qcow2|");
+  expect(await backups.refusal("restore notes --yes")).toContain(`moves notes off ${nasPath}/notes.qcow2`);
   await backups.editPolicy("s|/early.qcow2|/notes.qcow2|");
   await backups.berth("delete notes --disks --yes");
 });

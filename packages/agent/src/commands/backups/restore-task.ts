@@ -82,9 +82,7 @@ async function requireNoMove({ deps, guest }: Subject, record: StoredRecord): Pr
     const [there] = await inspect(deps, [record.disks.find(({ source }) => source.place === latest)?.source ?? latest]);
     // Policy would add a disk with a new target to the restored ones.
     if (there?.status.is === "present" || !targets.includes(target))
-      throw refusal(
-        `policy moves the disk ${target} of ${guest} from ${latest} to ${place}; complete that with a start, or undo it in the policy`,
-      );
+      throw refusal(`policy moves ${guest} off ${latest}; complete that with a start, or undo it in the policy`);
   }
 }
 
