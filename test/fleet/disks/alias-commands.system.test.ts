@@ -225,7 +225,7 @@ test("a copy under another target and file name is still a copy, and the forecas
   await expect.poll(() => run("explain split"), soon).toContain(`${nasPath}/big.raw is outdated`);
   await sh("cp split-data.raw big.raw");
   await run("retry split");
-  await expect.poll(() => run("get guests split"), soon).toMatch(/split +running/);
+  await expect.poll(() => run("get guests split"), soon).toMatch(/split +h. +running/);
 });
 
 test("a guest that is down is not brought up on another guest's disk", async () => {
