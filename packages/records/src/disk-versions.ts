@@ -50,19 +50,18 @@ export function diskVersions(held: StateRecord | undefined, next: NextDisks): Re
   if (held === undefined) return {};
   const versions = new Map(Object.entries(held.extension?.diskVersions ?? {}));
   for (const [before, after] of pairsOf(held.disks, next.disks)) follow(versions, held, before, after, next);
-  const added = next.disks.filter(({ source }) => !next.isOpened(source.place) || isNewDisk(held, source.place));
+  // The check of overlays judges a return to a backing image, as by a revert or a merge.
+  const added = next.disks.filter(
+    ({ source: { place } }) =>
+      (!next.isOpened(place) || isNewDisk(held, place)) && !held.disks.some(({ backing }) => backing.includes(place)),
+  );
   const paired = added.map(({ source }) => versions.get(source.place)?.latest);
   const rank = ({ latest }: LatestImage) => Number(paired.includes(latest));
   for (const disk of added) {
     const originals = originalsFor(disk, held, next).toSorted((one, other) => rank(one) - rank(other));
-    if (!next.isOpened(disk.source.place)) addOriginals(versions, disk.source.place, originals);
-    else if (!held.disks.some(({ backing }) => backing.includes(disk.source.place)))
-      leave(
-        versions,
-        originals.flatMap(({ latest }) => (versions.has(latest) ? [] : latest)),
-        disk,
-        next,
-      );
+    const unnoted = originals.flatMap(({ latest }) => (versions.has(latest) ? [] : latest));
+    if (next.isOpened(disk.source.place)) leave(versions, unnoted, disk, next);
+    else addOriginals(versions, disk.source.place, originals);
   }
   const promised = versions.size === 0 ? undefined : next.promised();
   const entries = [...versions].flatMap(([place, version]) => {

@@ -36,6 +36,7 @@ test.each([
   ["two block copies", "run b a, run c a", "/a stated /c"],
   ["a snapshot that is pulled, and that policy follows", "run oa a, run o a, run o o", "/a left /o"],
   ["a snapshot and its merge", "run oa a, run a a", ""],
+  ["a revert to the image below an overlay", "run oa a, home a a", ""],
   ["a snapshot of the copy", "run b b, run ob b", "/a left /o"],
   ["the merge of that snapshot", "run b b, run ob b, run b b", "/a left /b"],
   ["a return that the home records", "run b b, home a a", "/a left /b"],
