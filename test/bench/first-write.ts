@@ -59,7 +59,9 @@ export async function benchFirstWrite(names: readonly string[], cuts: number): P
     [...times.keys()],
     { wide: false, headers: true, paint: (_color, text) => text },
   );
-  process.stdout.write(`${table}\n${renderTargets(targets)}\nProfile lan; the NFS lease is ${nfsLeaseSeconds} s.\n`);
+  process.stdout.write(
+    `${table}\n${renderTargets(targets)}\nProfile lan-guarded; the NFS lease is ${nfsLeaseSeconds} s.\n`,
+  );
   return targets.every(isMet);
 }
 
