@@ -205,7 +205,7 @@ const kinds: readonly StepKind[] = [
   },
   {
     line: "move-to-early-copy {guest}",
-    uses: ["policy edit", "stop", "start", "explain", "retry"],
+    uses: ["policy edit", "stop", "start", "retry"],
     topic: "blockcopy",
     handlesData: true,
     weight: 6,

@@ -90,7 +90,6 @@ import { StoreProber } from "../storage/store-prober.ts";
 import { agentCalls } from "./agent-calls.ts";
 import { ServiceGroup } from "./service-group.ts";
 import { StandbyBriefing } from "./standby-briefing.ts";
-import { subscribe } from "./subscriptions.ts";
 
 export interface Resources extends Pick<HostContext, "config" | "agent" | "home" | "clock" | "network"> {
   readonly key: HostKey;
@@ -109,7 +108,6 @@ export interface Resources extends Pick<HostContext, "config" | "agent" | "home"
 }
 
 export type Services = ReturnType<typeof createServices>;
-export type BuiltServices = ReturnType<typeof buildServices>;
 
 function buildServices(resources: Resources, source: SnapshotSource) {
   const base = withStatus(withGuests(withFleet(withState(resources))));
@@ -137,7 +135,6 @@ function buildServices(resources: Resources, source: SnapshotSource) {
 /** @param source the snapshot of all services, against which operator commands are validated */
 export function createServices(resources: Resources, source: SnapshotSource) {
   const services = buildServices(resources, source);
-  subscribe(services);
   const { volumes, backupScheduler, hostBackups, formerNames } = services;
   const { policyService, guests, reconciler, recordExchange, recorder, rollout, moves, operations, maintenance } =
     services;

@@ -1,9 +1,9 @@
 /** Connects each service to the events of those below it. Listeners run in the order in which they appear here. */
 import { recordsAcquiredDisk } from "@berth/host-policy/start-resources";
 import { RecordEvents } from "@berth/records/record-events";
-import type { BuiltServices } from "./services.ts";
+import type { Services } from "./services.ts";
 
-export function subscribe(services: BuiltServices): void {
+export function subscribe(services: Services): void {
   const { events, volumes, hostBackups, formerNames } = services;
   for (const event of ["policy-changed", "record-changed"] as const) events.on(event, () => volumes.onGuestsChanged());
   for (const event of ["policy-changed", "record-changed", "settings-changed"] as const)
@@ -22,7 +22,7 @@ export function subscribe(services: BuiltServices): void {
   events.on("fatal", () => services.jobs.engine.stop());
 }
 
-function subscribeGuests(services: BuiltServices): void {
+function subscribeGuests(services: Services): void {
   const { events, eventLog, network, policy, policyService, reconciler, recorder, guests, moves, readiness } = services;
   const isAdopted = (guest: string) =>
     services.domains.byName.get(guest)?.state === "running" && services.records.get(guest)?.policy === undefined;
@@ -89,7 +89,7 @@ function subscribeGuests(services: BuiltServices): void {
   });
 }
 
-function subscribeRecords(services: BuiltServices): void {
+function subscribeRecords(services: Services): void {
   const { events, network, recorder, recordExchange, replicas, readiness } = services;
   const { renames } = recordExchange.machine;
   const machines = new RecordEvents({ recorder, exchange: recordExchange.machine, renames, replicas, readiness });
@@ -122,7 +122,7 @@ function subscribeRecords(services: BuiltServices): void {
   events.on("policy-changed", () => localStates.request(services.domains.byName.keys()));
 }
 
-function subscribeEndings(services: BuiltServices): void {
+function subscribeEndings(services: Services): void {
   const { events, formerGuests, startCheck, drawbacks, guests } = services;
   events.on("promised-guests-changed", () => {
     // The protocol gets the new promises after this event. Report the names that they take, and those that they free.
@@ -140,7 +140,7 @@ function subscribeEndings(services: BuiltServices): void {
   });
 }
 
-function subscribeGuestMonitors({ events, protocol, guestNetworks, agentWatch }: BuiltServices): void {
+function subscribeGuestMonitors({ events, protocol, guestNetworks, agentWatch }: Services): void {
   events.on("domains-polled", () => {
     guestNetworks.onPolled();
     agentWatch.onPolled();
