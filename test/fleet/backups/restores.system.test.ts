@@ -136,6 +136,7 @@ test("a guest keeps its backups when another tool moves its disk, and when it is
     await backups.onHostOf("files", `virsh blockcopy files vda ${path} --format qcow2 --wait --pivot --transient-job`);
     await vi.waitFor(() => backups.onAll(`grep -qF ${path} /var/lib/berth/definitions/files.definition`), soon);
   };
+  const rename = (from: string, to: string) => `s/^ *"${from}"$/"${to}"/; s|<name>${from}</name>|<name>${to}</name>|`;
   await adopt("files", "files");
   await backups.berth("backup create files");
   await moveTo("interim");
@@ -146,13 +147,15 @@ test("a guest keeps its backups when another tool moves its disk, and when it is
   await backups.site.write("files", 0, 4, 1);
   expect((await backups.list("files")).map(({ of_present_guest: isOwn }) => isOwn)).toEqual([true, true]);
   await backups.berth("stop files --yes");
-  await backups.editPolicy('s/^ *"files"$/"archive"/; s|<name>files</name>|<name>archive</name>|');
-  await backups.berth("start archive");
-  expect(await backups.berth("backup list")).not.toContain("archive has no backup");
-  await backups.berth("stop archive --yes");
+  await backups.editPolicy(rename("files", "papers"));
+  await backups.runs("papers");
+  expect(await backups.berth("backup list")).not.toContain("papers has no backup");
+  await backups.berth("stop papers --yes");
+  // The guest cannot start, so its home still has the domain of the former name when the restore begins.
   await backups.site.sh("rm files.qcow2");
+  await backups.editPolicy(rename("papers", "archive"));
   await backups.berth("restore --all --yes");
-  await backups.berth("start archive");
+  await backups.runs("archive");
   expect(await backups.blocksOf("archive")).toEqual(["1 3 0"]);
   await backups.berth("delete archive --disks --yes");
 });

@@ -137,8 +137,10 @@ async function switchGuest(
 async function define(subject: SnapshotGuest, task: Use, held: StoredRecord | undefined, history = "") {
   const { deps, guest } = subject.job;
   const [uuid, defined] = [uuidIn(task.xml), await definedXml(deps, guest)];
-  if (defined !== undefined && uuidIn(defined) !== uuid)
-    await deps.metadata.removeDefinition({ name: guest, uuid: uuidIn(defined) });
+  const namesake = defined !== undefined && uuidIn(defined) !== uuid ? [{ name: guest, uuid: uuidIn(defined) }] : [];
+  // A guest that has not started since a rename still has the domain of its former name, with the same UUID.
+  const renamed = deps.startCheck.leftovers(guest).superseded.filter(({ name }) => name !== guest);
+  for (const domain of [...namesake, ...renamed]) await deps.metadata.removeDefinition(domain);
   const hypervisor = await deps.hypervisors.of(guest);
   const reason = "job" in task.source ? "its restore is undone" : `it is restored from the backup ${task.source.name}`;
   await hypervisor.perform({ kind: "define-domain", domain: guest, xml: task.xml, tag: "next boot", reason });

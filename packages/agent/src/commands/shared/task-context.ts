@@ -38,7 +38,13 @@ export interface TaskDependencies
   readonly startCheck: IdentityCheck &
     Pick<
       StartCheck,
-      "addedDiskObstacle" | "baseObstacles" | "commandObstacle" | "dataObstacles" | "formerOverlayOn" | "reverting"
+      | "addedDiskObstacle"
+      | "baseObstacles"
+      | "commandObstacle"
+      | "dataObstacles"
+      | "formerOverlayOn"
+      | "leftovers"
+      | "reverting"
     >;
   readonly recorder: Pick<StateRecorder, "machine" | "aboutToCommit" | "endStop">;
   readonly preparer: Pick<StartPreparer, "redefine">;
