@@ -25,8 +25,9 @@ afterAll(() => backups?.site[Symbol.asyncDispose]());
 test("a host without the mount writes nothing below the mount point, whichever host repeats the set-up", async () => {
   const marker = () => backups.site.sh("cat backup/*/berth-backups.json");
   const before = await marker();
-  await backups.site.sh(`umount ${point}`);
-  await onOwner(`umount ${point}`);
+  // An agent may be reading the directory, which makes an ordinary unmount fail.
+  await backups.site.sh(`umount -l ${point}`);
+  await onOwner(`umount -l ${point}`);
   expect(await backups.refusal(setUp(`${point} --keep-days 60`))).toMatch(/On h1: .*On h2: (?!.*On h3)/s);
   expect(await backups.refusal("backup create db --dry-run")).toContain("mount the backup storage");
   expect([await backups.site.sh(`ls -A ${point}`), await onOwner(`ls -A ${point}`), await marker()]).toEqual([

@@ -83,7 +83,7 @@ test("no command takes an old copy under an unmounted share for a stopped guest'
   await editPolicy(`/<name>db</ s|</devices>|${diskXml("/run/share/old.raw", "", "vdb")}&|`);
   await run("start db");
   await run("stop db --yes");
-  await sh("umount /run/share");
+  await sh("umount -l /run/share");
   for (const command of ["set db --pool spare", "clone db twin", "snapshot create db one", "set db --disk vdb=16M"])
     expect(await run(command, 6)).toContain("/run/share/old.raw is not the disk that it last wrote");
   await sh(`mount --bind ${nasPath}/export /run/share`);
