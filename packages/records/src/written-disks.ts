@@ -7,6 +7,11 @@ export function disksOf(xml: string): readonly WrittenDisk[] {
   return parse.ok ? writtenDisks(parse.root) : [];
 }
 
+/** The places of a disk's images, from the one that the guest writes down to the last backing image. */
+export function chainOf({ source, backing }: Pick<WrittenDisk, "source" | "backing">): readonly string[] {
+  return [source.place, ...backing];
+}
+
 /** The UUID in a definition that a hypervisor has returned. */
 export function uuidIn(xml: string): string {
   return /<uuid>\s*([^<\s]+)/.exec(xml)?.[1] ?? "";

@@ -7,7 +7,7 @@ import type { BasePorts, DiskPorts, PolicyPorts } from "../ports.ts";
 import type { LatestImage } from "../record-extension.ts";
 import type { StateRecord } from "../state-record.ts";
 import { all, type Task } from "../task.ts";
-import { disksOf, isNewDisk } from "../written-disks.ts";
+import { chainOf, disksOf, isNewDisk } from "../written-disks.ts";
 import type { CopyObstacle } from "./copy-check.ts";
 
 export type OutdatedDiskPorts = Pick<BasePorts, "self"> &
@@ -30,9 +30,11 @@ export function* outdatedDisk(
   const disks = disksOf(xml);
   if (record === undefined || !disks.some(({ source }) => isNewDisk(record, source.place))) return undefined;
   const versions = versionsAtStart(record, xml, disks);
-  const present = new Set([...beside, ...disks.flatMap(({ source, backing }) => [source.place, ...backing])]);
+  const present = new Set([...beside, ...disks.flatMap(chainOf)]);
   const presumed = disks.map(({ source }) => versions[source.place]?.latest);
   const accounted = new Set<string>();
+  const sourceOf = ({ latest }: LatestImage) =>
+    record.disks.find((disk) => disk.source.place === latest)?.source ?? sourceAt(latest);
   for (const { target, source } of disks) {
     const { place } = source;
     const version = versions[place];
@@ -53,8 +55,6 @@ export function* outdatedDisk(
       }))
       .filter(({ latest, isCopied }) => !present.has(latest) && (!isCopied || isNewCopy()));
     if (images.length === 0) continue;
-    const sourceOf = ({ latest }: LatestImage) =>
-      record.disks.find((disk) => disk.source.place === latest)?.source ?? sourceAt(latest);
     const [here, ...found] = yield* ports.inspectDisks([source, ...images.map(sourceOf)]);
     const originals = images.map((image, index) => originalAt(ports, record, image, found[index] as FoundDisk));
     const { problem, sameAs } = yield* judge(ports, here as FoundDisk, originals, isWriting);
@@ -134,8 +134,12 @@ function doubtAbout(here: FoundDisk, original: Original): { why: string; whileCo
     const isComparable = here.stamp !== undefined && writtenMs !== undefined;
     if (isComparable && isOlder(here.stamp, writtenMs))
       return { why: `${verdict}: ${last} after this file was made; bring that one back` };
-    const why = `may be outdated: ${last}, whose storage is missing here; bring that back`;
-    return isAway && !(trustsTime && isComparable) ? { why } : undefined;
+    if (isAway && !(trustsTime && isComparable))
+      return { why: `may be outdated: ${last}, whose storage is missing here; bring that back` };
+    const why = `may be outdated: ${last}, which is gone, and the two cannot be compared by their times`;
+    // An inactive device looks missing, and never has a time.
+    const isFile = latest.startsWith("/") && sourceAt(latest).type === "file";
+    return isFile && !isComparable ? { why } : undefined;
   }
   if (here.status.is !== "present" || there.status.is !== "present")
     return { why: `may be outdated: ${last}, and the agent cannot examine both; let it read their directories` };

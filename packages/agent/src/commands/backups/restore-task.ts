@@ -81,7 +81,7 @@ async function requireNoMove({ deps, guest }: Subject, record: StoredRecord): Pr
     if (promise === undefined || !isStated(promisedDisks(promise, record), place)) continue;
     const [there] = await inspect(deps, [record.disks.find(({ source }) => source.place === latest)?.source ?? latest]);
     // Policy would add a disk with a new target to the restored ones.
-    if (there?.status.is === "present" || !targets.includes(target))
+    if (there?.status.is !== "missing" || !targets.includes(target))
       throw refusal(`policy moves ${guest} off ${latest}; complete that with a start, or undo it in the policy`);
   }
 }
