@@ -8,7 +8,7 @@ import { fileName } from "@berth/model";
 import type { PromisedDisks } from "./ports.ts";
 import { type DiskVersion, type LatestImage, rememberedMax } from "./record-extension.ts";
 import type { StateRecord } from "./state-record.ts";
-import { disksOf, isNewDisk } from "./written-disks.ts";
+import { chainOf, disksOf, isNewDisk } from "./written-disks.ts";
 
 export interface NextDisks {
   readonly xml: string;
@@ -97,7 +97,7 @@ function pairsOf(earlier: readonly WrittenDisk[], later: readonly WrittenDisk[])
 
 /** Neither a name nor a target proves what a new disk is a copy of, so it is any image that the guest leaves for it. */
 function originalsFor(disk: WrittenDisk, held: StateRecord, next: NextDisks): readonly LatestImage[] {
-  const used = new Set(next.disks.flatMap(({ source, backing }) => [source.place, ...backing]));
+  const used = new Set(next.disks.flatMap(chainOf));
   return held.disks.flatMap((before) => {
     const { place } = before.source;
     const version = held.extension?.diskVersions?.[place];
@@ -147,7 +147,7 @@ function follow(
   }
   for (const [place, version] of versions)
     if (version.latest === latest) versions.set(place, { is: version.is, latest: to });
-  const used = new Set(next.disks.flatMap(({ source, backing }) => [source.place, ...backing]));
+  const used = new Set(next.disks.flatMap(chainOf));
   const left = (hasRun ? [from, ...before.backing] : [latest]).filter((place) => !used.has(place));
   if (!before.backing.includes(to)) leave(versions, left, after, next, latest);
 }

@@ -1,7 +1,9 @@
 /** A removed guest keeps its record for as long as its disks exist, so that a rollback can bring it back. */
+
 import { type FormerGuest, type HostId, versionHost } from "@berth/claims";
 import { leftDisks, parseXml } from "@berth/domain-xml";
 import { type StateRecord, storageOf } from "./state-record.ts";
+import { chainOf } from "./written-disks.ts";
 
 /**
  * Returns how the record's guest has ended, for a host that has not followed that in its policy. A record with disks
@@ -34,7 +36,7 @@ export function hasRecordedDisks(
 
 /** Returns the recorded guest's disks, their backing images, and the disks that it has moved from. */
 export function knownPlaces(record: StateRecord): readonly string[] {
-  const present = record.disks.flatMap(({ source, backing }) => [source.place, ...backing]);
+  const present = record.disks.flatMap(chainOf);
   return [...new Set([...present, ...leftPlaces(record), ...(record.extension?.formerDisks ?? [])])];
 }
 

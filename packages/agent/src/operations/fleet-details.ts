@@ -2,6 +2,7 @@ import { type GuestId, type HostId, versionHost } from "@berth/claims";
 import { disksByTarget, leftDisks, leftDisksNote, parseXml, volumeNameIn } from "@berth/domain-xml";
 import { settledDisks } from "@berth/planner";
 import type { StartCheck } from "@berth/records/start/start-check";
+import { chainOf } from "@berth/records/written-disks";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import type { Caller } from "../core/rpc.ts";
@@ -114,7 +115,7 @@ export class FleetDetails {
   /** The record has them even while the guest's host is away. Each is a volume of Berth. */
   #withSettledDisks(item: DetailsItem): DetailsItem {
     const { xml = "", disks = [] } = this.#deps.startCheck.recordOf(item.name) ?? {};
-    const hasVolume = disks.some(({ source, backing }) => [source.place, ...backing].some(volumeNameIn));
+    const hasVolume = disks.some((disk) => chainOf(disk).some(volumeNameIn));
     const parse = hasVolume || xml.includes(leftDisksNote.namespace) ? parseXml(xml) : undefined;
     if (parse?.ok !== true) return item;
     const [settled, present] = [hasVolume ? settledDisks(parse.root) : {}, disksByTarget(parse.root)];

@@ -1,8 +1,10 @@
 /** Asks the fleet what its state records say about a volume, because this host's own copy may be behind. */
+
 import { compareStateVersions, type GuestId, type HostId, isRecordCurrent, type StateVersion } from "@berth/claims";
 import { volumeNameIn } from "@berth/domain-xml";
 import type { VolumeEvidence, VolumeRecord } from "@berth/records/jobs/storage/replica-repair";
 import type { StateRecord } from "@berth/records/state-record";
+import { chainOf } from "@berth/records/written-disks";
 import type { HostContext, Membership } from "../core/host-context.ts";
 import type { Caller } from "../core/rpc.ts";
 import type { StateRecordStore } from "../storage/records/state-record-store.ts";
@@ -15,7 +17,7 @@ export interface VolumeRecordDependencies extends Pick<HostContext, "home" | "ow
 }
 
 export function hasVolume({ disks }: Pick<StateRecord, "disks">, name: string): boolean {
-  return disks.some(({ source, backing }) => [source.place, ...backing].some((place) => volumeNameIn(place) === name));
+  return disks.some((disk) => chainOf(disk).some((place) => volumeNameIn(place) === name));
 }
 
 export class VolumeRecords {

@@ -6,9 +6,8 @@ import { knownPlaces } from "../former-disks.ts";
 import type { LastRestore } from "../record-extension.ts";
 import type { BaseObstacle } from "../start/base-check.ts";
 import type { RecordedDisk, StateRecord } from "../state-record.ts";
+import { chainOf } from "../written-disks.ts";
 import type { Backup } from "./catalog.ts";
-
-const chainOf = ({ source, backing }: RecordedDisk) => [source.place, ...backing];
 
 /** Returns the note of the last restore for a record with these disks. */
 export function followRestore(last: LastRestore | undefined, disks: readonly RecordedDisk[], isRunning: boolean) {

@@ -5,7 +5,7 @@ import { type ExtensionChange, firstAndLast, type RecordedBase, rememberedMax } 
 import { isSameValue } from "../same-value.ts";
 import type { RecordedDisk, StateRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
-import { isNewDisk } from "../written-disks.ts";
+import { chainOf, isNewDisk } from "../written-disks.ts";
 
 /** `new run`: the start check has just accepted the images. `at home`: an operator may have restored them. */
 export type ImageOccasion = "new run" | "same run" | "at home";
@@ -159,10 +159,6 @@ function isLaterOverlay(path: string, disks: readonly RecordedDisk[], held: Stat
 /** Returns the images of an earlier chain that are no longer used, although an image below them is. */
 function overlaysLeft(chain: readonly string[], used: ReadonlySet<string>): readonly string[] {
   return chain.filter((path, index) => !used.has(path) && chain.slice(index).some((below) => used.has(below)));
-}
-
-function chainOf({ source, backing }: RecordedDisk): readonly string[] {
-  return [source.place, ...backing];
 }
 
 function isPath(place: string): boolean {

@@ -20,7 +20,7 @@ import { Refusal } from "../refusal.ts";
 import type { Acquire } from "../start/start-check.ts";
 import type { StateRecord } from "../state-record.ts";
 import { all, attempt, immediately, run, sleep, type Task, type Timers } from "../task.ts";
-import { disksOf } from "../written-disks.ts";
+import { chainOf, disksOf } from "../written-disks.ts";
 import type { ObservedPair, ObservedPairs, ReplicaPorts, ReplicatedDisk } from "./replica-ports.ts";
 
 export interface ReplicaKeeperPorts<Disk> extends ReplicaPorts<Disk>, Timers, Pick<BasePorts, "self"> {
@@ -390,7 +390,7 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
 function resourcesFor(xml: string, recorded: readonly RecordedReplicas[]): string[] {
   const resources = recorded.map(({ resource }) => resource);
   if (!resources.some(volumeNameIn)) return resources;
-  const places = disksOf(xml).flatMap(({ source, backing }) => [source.place, ...backing]);
+  const places = disksOf(xml).flatMap(chainOf);
   const hasOtherDevice = places.some((place) => place.startsWith("/dev/") && volumeNameIn(place) === undefined);
   const named = places.map(volumeNameIn);
   return resources.filter((resource) => hasOtherDevice || !volumeNameIn(resource) || named.includes(resource));

@@ -7,7 +7,7 @@ import { type FoundDisk, isSameImage, sourceAt } from "../disks.ts";
 import type { BasePorts, DiskPorts } from "../ports.ts";
 import type { StateRecord, StoredRecord } from "../state-record.ts";
 import { all, type Task } from "../task.ts";
-import { disksOf } from "../written-disks.ts";
+import { chainOf, disksOf } from "../written-disks.ts";
 import { belowOverlay } from "./data-check.ts";
 import { aliasesOf, formerOverlays, type LinkPorts, type PathSearch } from "./new-disks.ts";
 import { outdatedCopy } from "./outdated-copy.ts";
@@ -64,11 +64,7 @@ export function* checkChain(
   const below =
     record && belowOverlay({ ...record, disks: record.disks.filter((disk) => !reverted.includes(disk)) }, starting);
   if (below !== undefined || starting.length === 0) return { obstacle: below };
-  const own = new Set([
-    passed,
-    ...starting.map(({ source }) => source.place),
-    ...reverted.flatMap(({ source, backing }) => [source.place, ...backing]),
-  ]);
+  const own = new Set([passed, ...starting.map(({ source }) => source.place), ...reverted.flatMap(chainOf)]);
   const known = { has: (path: string) => own.has(path) || ports.records.isDiskOfAnother(path, guest) };
   const inspected = yield* ports.inspectDisks(starting.map(({ source }) => source));
   const overlays: Overlay[] = [];

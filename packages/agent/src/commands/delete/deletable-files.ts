@@ -7,7 +7,7 @@ import { defaultPlannerSettings, volumePath } from "@berth/planner";
 import { detachedDisks } from "@berth/records/detached-disks";
 import { type DiskFingerprint, isSameDisk, sourceAt } from "@berth/records/disks";
 import type { StateRecord } from "@berth/records/state-record";
-import { disksOf } from "@berth/records/written-disks";
+import { chainOf, disksOf } from "@berth/records/written-disks";
 import { backingChain, type DiskSource, diskHost, filesOfBackups, type InspectedDisk } from "@berth/storage";
 import { definedXml } from "../../guests/definitions/next-definition.ts";
 import { givenFiles } from "../../jobs/engine/created-files.ts";
@@ -145,7 +145,7 @@ function recordedFiles({ disks, firmware, extension }: StateRecord): readonly Ow
   ];
   const baseOf = (place: string) =>
     disks
-      .find(({ source, backing }) => [source.place, ...backing].includes(place))
+      .find((disk) => chainOf(disk).includes(place))
       ?.backing.findLast((below) => files.some(({ path }) => path === below));
   return all.map(({ source, recorded }) =>
     extension?.unopened?.includes(source.place) ? { source, base: baseOf(source.place) } : { source, recorded },

@@ -1,6 +1,7 @@
 import type { GuestId } from "@berth/claims";
 import { volumeNameIn, writtenDisks } from "@berth/domain-xml";
 import { leftPlaces } from "@berth/records/former-disks";
+import { chainOf } from "@berth/records/written-disks";
 import { statedDevices } from "../../jobs/policy-edits/hardware-edits.ts";
 import { isCreatedFor } from "../shared/own-volumes.ts";
 import { inspect, type TaskDependencies } from "../shared/task-context.ts";
@@ -13,7 +14,7 @@ import { placeOf } from "../volumes/volume-guest.ts";
 export async function formerImages(deps: TaskDependencies, guest: GuestId): Promise<readonly string[]> {
   const record = deps.startCheck.recordOf(guest);
   if (record === undefined) return [];
-  const present = new Set(record.disks.flatMap(({ source, backing }) => [source.place, ...backing]));
+  const present = new Set(record.disks.flatMap(chainOf));
   const pools = await Promise.allSettled(
     [...deps.pools.declared.keys()].map(async (declared) => {
       const pool = await deps.pools.named(declared);

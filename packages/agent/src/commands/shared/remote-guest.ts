@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { guestWord } from "@berth/model";
 import type { KnownGuest } from "@berth/records/identity/known-guests";
-import { disksOf } from "@berth/records/written-disks";
+import { chainOf, disksOf } from "@berth/records/written-disks";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { NewGuest } from "../../converge/new-guest-schema.ts";
 import type { GuestDetails, GuestRequest, GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
@@ -162,7 +162,7 @@ export async function keptDisksOf({ name, disks }: KnownGuest, fleet: FleetAcces
  * @param xml the guest's definition, if it may continue on those disks
  */
 export async function keptRecordWarnings(name: string, fleet: FleetAccess, xml = ""): Promise<string[]> {
-  const own = disksOf(xml).flatMap(({ source, backing }) => [source.place, ...backing]);
+  const own = disksOf(xml).flatMap(chainOf);
   const disks = (await findKeptDisks(name, fleet)).disks.filter((disk) => !own.includes(disk));
   const warning = `An earlier guest named ${name} keeps ${disks.join(", ")}; see \`berth get former-guests\`.`;
   return disks.length === 0 ? [] : [warning];

@@ -5,7 +5,7 @@ import type { GuestImages } from "@berth/drivers/libvirt/guest-images";
 import { guestWord } from "@berth/model";
 import type { MergeIntent, MergePorts } from "@berth/records/jobs/storage/snapshot-merge";
 import type { JobOverlay } from "@berth/records/jobs/storage/snapshot-ports";
-import { disksOf } from "@berth/records/written-disks";
+import { chainOf, disksOf } from "@berth/records/written-disks";
 import {
   endToolsOn,
   imageFiles,
@@ -77,7 +77,7 @@ export function mergePorts(subject: SnapshotGuest, name: string, stored: MergeIn
     isRecorded(path) {
       const record = deps.records.get(guest);
       const disks = record === undefined ? [] : [...record.disks, ...disksOf(record.xml)];
-      return disks.some(({ source, backing }) => [source.place, ...backing].includes(path));
+      return disks.some((disk) => chainOf(disk).includes(path));
     },
     isCommitting: (overlay) => subject.withImages((images) => images.overlays.isCommitting(overlay)),
     beginCommit: (overlay, isTop) =>

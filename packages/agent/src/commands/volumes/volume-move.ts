@@ -29,6 +29,7 @@ import {
   type StoppedMovePorts,
 } from "@berth/records/jobs/storage/volume-steps";
 import { hasRunOn } from "@berth/records/start/outdated-copy";
+import { chainOf } from "@berth/records/written-disks";
 import { watchWrites } from "@berth/storage";
 import * as z from "zod";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
@@ -186,7 +187,7 @@ async function setCache(images: GuestImages, target: string, cache: NewCache): P
 }
 
 function hasVolume(definition: XmlElement, place: string): boolean {
-  return writtenDisks(definition).some(({ source, backing }) => [source.place, ...backing].includes(place));
+  return writtenDisks(definition).some((disk) => chainOf(disk).includes(place));
 }
 
 async function requireHere(subject: SnapshotGuest): Promise<void> {

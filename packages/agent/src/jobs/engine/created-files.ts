@@ -1,8 +1,10 @@
 /** Until a guest has run with a file, only the job that gave it the file shows whether Berth has created it. */
+
 import type { GuestId } from "@berth/claims";
 import { statedText } from "@berth/planner";
 import { stepTraits } from "@berth/records/jobs/job";
 import type { StartCheck } from "@berth/records/start/start-check";
+import { chainOf } from "@berth/records/written-disks";
 import * as z from "zod";
 import type { HostContext } from "../../core/host-context.ts";
 import type { GuestJob, JobStep } from "./job-schema.ts";
@@ -50,7 +52,7 @@ export function neededJobs(
   const isNeeded = ({ guest, path }: GivenFile) => {
     const [promise, record] = [policy.promises.get(guest), startCheck.recordOf(guest)];
     if (promise === undefined) return policy.inForce.generation === 0;
-    const isRecorded = record?.disks.some(({ source, backing }) => [source.place, ...backing].includes(path));
+    const isRecorded = record?.disks.some((disk) => chainOf(disk).includes(path));
     if (isRecorded) return record?.extension?.unopened?.includes(path) === true;
     return statedText(promise).includes(path) && !record?.firmware.some((file) => file.path === path);
   };
