@@ -5,6 +5,7 @@
 
 import { diskSerial, disksByTarget, leftDisks, parseXml, type WrittenDisk } from "@berth/domain-xml";
 import { fileName } from "@berth/model";
+import { leftPlaces } from "./former-disks.ts";
 import type { PromisedDisks } from "./ports.ts";
 import { type DiskVersion, type LatestImage, rememberedMax } from "./record-extension.ts";
 import type { StateRecord } from "./state-record.ts";
@@ -29,8 +30,8 @@ export function pendingMoves(record: StateRecord, xml = record.xml) {
   const disks = disksOf(xml);
   const versions = versionsAtStart(record, xml, disks);
   return disks.flatMap(({ target, source: { place } }) => {
-    const isRestored = versions[place]?.is === "copy" && hasLeftByCommand(xml, target);
-    return originalsOf(isRestored ? undefined : versions[place])
+    return originalsOf(versions[place])
+      .filter(({ latest }) => versions[place]?.is !== "copy" || !isLeftByCommand(xml, target, latest))
       .filter(({ latest }) => !disks.some(({ source }) => source.place === latest))
       .map(({ latest }) => ({ target, place, latest }));
   });
@@ -160,7 +161,7 @@ function leave(
   next: NextDisks,
   top?: string,
 ): void {
-  if (left.length === 0 || hasLeftByCommand(next.xml, disk.target)) return;
+  if (left.length === 0 || left.some((place) => isLeftByCommand(next.xml, disk.target, place))) return;
   const [promised, latest] = [next.promised(), disk.source.place];
   for (const place of left) {
     if (isStated(promised, place)) versions.set(place, { is: "stated", latest });
@@ -174,10 +175,14 @@ function lastRunOn({ extension }: StateRecord, { source, backing }: WrittenDisk)
   return { ...(writtenMs && { writtenMs }), ...(hasSnapshot && { hasSnapshot }) };
 }
 
-/** A restore, its undoing and a move to a pool choose the disk themselves, and no policy moves it afterward. */
-export function hasLeftByCommand(xml: string, target: string): boolean {
+/**
+ * Whether a restore, its undoing or a move to a pool has chosen the disk at the target in place of an image. The note of
+ * such a command outlasts its disk, so the target alone does not show that.
+ */
+export function isLeftByCommand(xml: string, target: string, place: string): boolean {
   const parse = parseXml(xml);
-  return parse.ok && leftDisks(parse.root).some((left) => left.target === target);
+  const isNoted = parse.ok && leftDisks(parse.root).some((left) => left.target === target);
+  return isNoted && leftPlaces({ xml }).includes(place);
 }
 
 /** `berth attach` gives each disk a serial number, so a detach and an attach before the next start are no move. */

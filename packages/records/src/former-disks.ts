@@ -41,7 +41,7 @@ export function knownPlaces(record: StateRecord): readonly string[] {
 }
 
 /** Returns the disks that a move to a pool or a restore has left. */
-export function leftPlaces({ xml }: StateRecord): readonly string[] {
+export function leftPlaces({ xml }: Pick<StateRecord, "xml">): readonly string[] {
   const parse = parseXml(xml);
   return (parse.ok ? leftDisks(parse.root) : []).map(({ source }) => source.replace(/^\w+:\/\/[^/]*\//, ""));
 }

@@ -1,7 +1,7 @@
 /** Keeps a guest off an image that policy gives it, but that lacks its last writes. */
 
 import { versionHost } from "@berth/claims";
-import { hasLeftByCommand, isStated, originalsOf, versionsAtStart } from "../disk-versions.ts";
+import { isLeftByCommand, isStated, originalsOf, versionsAtStart } from "../disk-versions.ts";
 import { type FileStamp, type FoundDisk, isSameImage, sourceAt } from "../disks.ts";
 import type { BasePorts, DiskPorts, PolicyPorts } from "../ports.ts";
 import type { LatestImage } from "../record-extension.ts";
@@ -31,37 +31,53 @@ export function* outdatedDisk(
   if (record === undefined || !disks.some(({ source }) => isNewDisk(record, source.place))) return undefined;
   const versions = versionsAtStart(record, xml, disks);
   const present = new Set([...beside, ...disks.flatMap(chainOf)]);
-  const presumed = disks.map(({ source }) => versions[source.place]?.latest);
-  const accounted = new Set<string>();
   const sourceOf = ({ latest }: LatestImage) =>
     record.disks.find((disk) => disk.source.place === latest)?.source ?? sourceAt(latest);
+  const moves: Move[] = [];
   for (const { target, source } of disks) {
     const { place } = source;
     const version = versions[place];
     if (version === undefined) continue;
     // A revert may return to the image of an internal snapshot, and a restore or `virsh edit` may choose any new one.
     if (version.is === "stated" && record.extension?.history?.revertsTo.includes(place)) continue;
-    const isNewCopy = () =>
+    const isNewCopyOf = (latest: string) =>
       // Only the whole definition shows which disks a new one replaces.
       beside.length === 0 &&
-      !hasLeftByCommand(xml, target) &&
+      !isLeftByCommand(xml, target, latest) &&
       isStated(ports.promisedDisks(record.guest, record), place);
     const images = originalsOf(version)
-      .map((image, index) => ({
-        ...image,
-        isPresumed: index === 0,
-        isCopied: index > 0 || version.is === "copy",
-        isTaken: accounted.has(image.latest) || (index > 0 && presumed.includes(image.latest)),
-      }))
-      .filter(({ latest, isCopied }) => !present.has(latest) && (!isCopied || isNewCopy()));
+      .map((image, index) => ({ ...image, isPresumed: index === 0, isCopied: index > 0 || version.is === "copy" }))
+      .filter(({ latest, isCopied }) => !present.has(latest) && (!isCopied || isNewCopyOf(latest)));
     if (images.length === 0) continue;
     const [here, ...found] = yield* ports.inspectDisks([source, ...images.map(sourceOf)]);
     const originals = images.map((image, index) => originalAt(ports, record, image, found[index] as FoundDisk));
-    const { problem, sameAs } = yield* judge(ports, here as FoundDisk, originals, isWriting);
-    if (problem !== undefined) return { why: `its disk ${place} ${problem}`, source: place, isUnknown: false };
+    moves.push({ place, here: here as FoundDisk, originals });
+  }
+  // A likeness to an image whose place another disk takes is chance, as between two blank images.
+  const standsFor = new Map(disks.map(({ source }) => [source.place, versions[source.place]?.latest]));
+  for (const { place, here, originals } of moves) {
+    const stamped = originals.find((original) => hasSameStamp(here, original));
+    if (stamped !== undefined) standsFor.set(place, stamped.latest);
+  }
+  const accounted = new Set<string>();
+  for (const move of moves) {
+    const isTaken = (latest: string) => [...standsFor].some(([place, each]) => place !== move.place && each === latest);
+    const free = move.originals.filter(
+      ({ latest, isPresumed }) => !accounted.has(latest) && (isPresumed || !isTaken(latest)),
+    );
+    const { problem, sameAs } = yield* judge(ports, move, free, isWriting);
+    if (problem !== undefined)
+      return { why: `its disk ${move.place} ${problem}`, source: move.place, isUnknown: false };
     if (sameAs !== undefined) accounted.add(sameAs.latest);
   }
   return undefined;
+}
+
+/** A disk that is to take the place of one of several images. */
+interface Move {
+  readonly place: string;
+  readonly here: FoundDisk;
+  readonly originals: readonly Original[];
 }
 
 interface Candidate extends LatestImage {
@@ -69,8 +85,6 @@ interface Candidate extends LatestImage {
   readonly isPresumed: boolean;
   /** The disk is new to the guest, and no image to which it returns. */
   readonly isCopied: boolean;
-  /** Another disk takes its place, so a likeness to it is chance, as between two blank images. */
-  readonly isTaken: boolean;
 }
 
 /** An image with a guest's last writes, and what this host has at its path. */
@@ -92,16 +106,15 @@ function originalAt({ self }: OutdatedDiskPorts, record: StateRecord, image: Can
   };
 }
 
-/** An image passes if it is the same as one of the originals, or if none of them has later writes. */
+/** An image passes if it is the same as one of the free originals, or if no original has later writes. */
 function* judge(
   ports: OutdatedDiskPorts,
-  here: FoundDisk,
-  originals: readonly Original[],
+  { here, originals }: Move,
+  free: readonly Original[],
   isWriting: boolean,
 ): Task<{ readonly problem?: string; readonly sameAs?: Original }> {
   // Other checks report a disk that is missing.
   if (here.status.is === "missing") return {};
-  const free = originals.filter(({ isTaken }) => !isTaken);
   const stamped = free.find((original) => hasSameStamp(here, original));
   if (stamped !== undefined) return { sameAs: stamped };
   const [doubt] = originals.flatMap((original) => doubtAbout(here, original) ?? []);

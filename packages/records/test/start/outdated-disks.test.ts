@@ -116,6 +116,7 @@ test.each<[string, FoundDisk, FoundDisk, Start, RegExp]>([
   ["on a server whose clock is behind", file(4_000), file(5_500), { digests: ["x", "x"] }, /^$/],
   ["that an operator has chosen with virsh", file(4_000), file(5_500), { stated: "/last" }, /^$/],
   ["that a restore has made", file(4_000), file(5_500), { xml: movedDefinition("/next", "/last") }, /^$/],
+  ["at the target of an earlier restore", file(4_000), file(5_500), { xml: movedDefinition("/next", "/old") }, /outd/],
   ["that is another device with the same target", file(4_000), file(5_500), { xml: otherDevice }, /^$/],
   ["of the image below a snapshot", file(6_000, 2), file(5_500), snapshotted, /the snapshot overlay \/last/],
   ["of a snapshot's overlay", file(5_500), file(5_500), snapshotted, /^$/],
@@ -267,6 +268,17 @@ test.each([
   expect(obstacle()).toMatch(/\/y .*outdated.*\/busy/);
   world.files.set("/y", { ...file(5_500), ids: ["/y"] });
   expect(obstacle()).toBeUndefined();
+});
+
+test("two exact copies may swap their targets", () => {
+  const { world, check, finish } = startingHost(onDisk({ host: "h2", ...withDisks("vda=/idle vdb=/busy") }));
+  for (const path of ["/idle", "/x"]) world.files.set(path, { ...file(2_500), ids: [path] });
+  for (const path of ["/busy", "/y"]) world.files.set(path, { ...file(5_500), ids: [path] });
+  world.promisedDisks = promising("/x", "/y");
+  const obstacle = () => finish(check.checkChain("db1", withDisks("vda=/y vdb=/x").xml)).obstacle;
+  expect(obstacle()).toBeUndefined();
+  world.files.set("/y", { ...file(4_000), ids: ["/y"] });
+  expect(obstacle()).toContain("outdated");
 });
 
 test("the record remembers an image that the guest has left for one with another name and target", () => {
