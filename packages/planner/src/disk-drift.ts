@@ -83,9 +83,21 @@ export function keptImages(wanted: XmlElement, before: XmlElement | undefined, i
     const image = keptImage(disk, formerTarget(disk, target), earlier, current, inactive);
     return { target, disk, image };
   });
+  const removed = [...current].flatMap(([name, each]) => {
+    const isStated = matches.some(
+      ({ target, disk, image }) => target === name || image?.current === each || sameSource(disk, each),
+    );
+    return isStated ? [] : each;
+  });
+  // The guest has gone on from a left disk, perhaps under another target, and must not lose both.
+  const takeSuccessor = (disk: XmlElement): KeptImage | undefined => {
+    const index = removed.findIndex((each) => diskSerial(each) === diskSerial(disk));
+    return index < 0 ? undefined : { current: removed.splice(index, 1)[0] as XmlElement, hasMoved: true };
+  };
   for (const match of matches) {
     const { target, disk } = match;
-    const image = isFormerImage(match, matches, current) ? undefined : match.image;
+    const own = isAnothersImage(match, matches, current) ? undefined : match.image;
+    const image = own ?? (isLeft(disk, target) ? takeSuccessor(disk) : undefined);
     if (image === undefined && isLeft(disk, target))
       drift.push({
         what: `${target} is not attached, because a restore or \`berth set --pool\` has left ${describeSource(disk)}`,
@@ -197,15 +209,15 @@ function leavesSnapshot(current: XmlElement, before: XmlElement | undefined, wan
 }
 
 /**
- * Whether policy attaches the image that a disk has left as a further disk, as after a restore. If the policy in between
- * was never applied, that looks like a change of the disk's target, except that another disk keeps the current image.
+ * Whether another disk of the policy has the better claim to the image that this one would keep: it names that image, or
+ * else has its target. So it is if policy attaches the image that a disk has left as a further disk, as after a restore.
  */
-function isFormerImage(match: Match, matches: readonly Match[], disks: ReadonlyMap<string, XmlElement>): boolean {
+function isAnothersImage(match: Match, matches: readonly Match[], disks: ReadonlyMap<string, XmlElement>): boolean {
   const current = match.image?.current;
   if (current === undefined) return false;
-  const keepsIt = ({ target, disk, image }: Match) =>
-    sameImageName(disk, current) || (image?.current === current && disks.get(target) === current);
-  return !keepsIt(match) && matches.some(keepsIt);
+  const claimOf = ({ target, disk, image }: Match) =>
+    sameImageName(disk, current) ? 2 : Number(image?.current === current && disks.get(target) === current);
+  return matches.some((other) => claimOf(other) > claimOf(match));
 }
 
 /** Keeps the firmware state that Berth has moved away from a path of another guest, or that has the guest's former name. */

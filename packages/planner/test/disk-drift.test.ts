@@ -1,5 +1,6 @@
 import {
   childNamed,
+  describeSource,
   disksByTarget,
   leftDisks,
   parseXml,
@@ -375,4 +376,42 @@ test("a running guest gets no further disk while another is to leave its image",
   const [first] = converge(model, policy(file("/ssd/blank.img") + file("/ssd/copy.img").replace("vdb", "vdc")));
   expect(first.steps.filter((step) => step.kind === "change-device" && step.how === "attach")).toEqual([]);
   expect(first.pending?.map(({ why }) => why)).toContainEqual(expect.stringContaining("replaces another"));
+});
+
+describe("a disk that a command has moved to a volume", () => {
+  const volume = file("/pool/volume.img");
+  const retargeted = (disk: string) => disk.replace("vdb", "vdc");
+
+  function moved(): LibvirtModel {
+    const model = movedTo(volume);
+    const domain = model.domains.get("g");
+    if (domain?.inactive === undefined) throw new Error("g is not defined");
+    const note = `<berth-left:disks xmlns:berth-left="urn:berth:left-disks:1"><berth-left:disk target="vdb" source="/hdd/data.img"/></berth-left:disks>`;
+    domain.inactive = withChild(domain.inactive, root(`<metadata>${note}</metadata>`));
+    converge(model, policy(volume));
+    return model;
+  }
+
+  const sourcesIn = (model: LibvirtModel) =>
+    [...disksByTarget(model.domains.get("g")?.inactive as XmlElement)]
+      .filter(([target]) => target !== "vda")
+      .map(([target, disk]) => `${target}=${describeSource(disk)}`)
+      .sort();
+
+  test.each([
+    ["the volume", volume, ["vdb=/pool/volume.img"]],
+    ["a copy", file("/ssd/copy.img"), ["vdb=/ssd/copy.img"]],
+    ["another device", file("/ssd/other.img", "raw", "<serial>other</serial>"), []],
+  ])("never returns to its original by a rollback from %s under another target", (_, later, expected) => {
+    const model = moved();
+    converge(model, policy(retargeted(later)));
+    const [, second] = converge(model, policy(original));
+    expect([sourcesIn(model), second.steps, second.drift?.length]).toEqual([expected, [], 1]);
+  });
+
+  test("is not defined twice if policy gives its target to another image", () => {
+    const model = moved();
+    converge(model, policy(file("/ssd/new.img") + retargeted(volume)));
+    expect(sourcesIn(model)).toEqual(["vdb=/ssd/new.img", "vdc=/pool/volume.img"]);
+  });
 });
