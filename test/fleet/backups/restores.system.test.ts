@@ -59,7 +59,9 @@ test("a lost disk that the backup lacks keeps `restore --all` from counting its 
   await backups.berth("stop shop --yes");
   await backups.site.sh(`rm ${images.join(" ")}`);
   expect(await backups.refusal("restore --all")).toContain(`${images[1]} is lost, and the backup lacks it`);
-  expect(await backups.berth("restore shop --yes")).toMatch(/so shop will not have it.*shop stays stopped by/s);
+  const output = await backups.berth("restore shop --yes");
+  expect(output).toMatch(/so shop will not have it.*shop stays stopped by/s);
+  expect(output).not.toContain("--undo");
   await backups.berth("start shop");
   expect(await backups.blocksOf("shop")).toEqual(["1 0 0"]);
   await backups.berth("delete shop --disks --yes");
@@ -171,6 +173,9 @@ test("a guest is not restored while policy moves its disk, since an undo would r
   await backups.berth("stop notes --yes");
   await backups.editPolicy("s|/notes.qcow2|/early.qcow2|");
   expect(await backups.refusal("restore notes --yes")).toContain(`moves notes off ${nasPath}/notes.qcow2`);
+  await backups.site.sh("mv notes.qcow2 early.qcow2");
+  expect(await backups.refusal("restore notes --yes")).toContain(`moves notes off ${nasPath}/notes.qcow2`);
+  await backups.site.sh("mv early.qcow2 notes.qcow2");
   await backups.editPolicy("s|/early.qcow2|/notes.qcow2|");
   await backups.berth("delete notes --disks --yes");
 });

@@ -216,6 +216,8 @@ const taskPlan = z.object({
   needsStop: z.boolean().optional(),
   /** Absent if a restore finds nothing to do. */
   restored: restored.optional(),
+  /** A disk that the restore replaces is missing, so the restore cannot be undone. */
+  lacksOldDisk: z.boolean().optional(),
   /** The guest in an OVA. `disks` has the `<disk>` of each new volume. */
   imported: z
     .object({

@@ -79,9 +79,10 @@ async function requireNoMove({ deps, guest }: Subject, record: StoredRecord): Pr
     ...(next ? pendingMoves(record, writeXml(next)) : []),
   ]) {
     if (promise === undefined || !isStated(promisedDisks(promise, record), place)) continue;
-    const [there] = await inspect(deps, [record.disks.find(({ source }) => source.place === latest)?.source ?? latest]);
-    // Policy would add a disk with a new target to the restored ones.
-    if (there?.status.is !== "missing" || !targets.includes(target))
+    const original = record.disks.find(({ source }) => source.place === latest)?.source ?? latest;
+    // The original may have been renamed. Policy would add a disk with a new target to the restored ones.
+    const isLost = (await inspect(deps, [original, place])).every(({ status }) => status.is === "missing");
+    if (!isLost || !targets.includes(target))
       throw refusal(`policy moves ${guest} off ${latest}; complete that with a start, or undo it in the policy`);
   }
 }
@@ -133,7 +134,7 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
     if (mode === "foreign") await requireNoOriginal(subject, definition);
     if (present !== undefined && !keepsFirmware) await requireFittingFirmware(guest, saved, present);
   }
-  const oldDisks = ifLost || isRefresh || present === undefined ? [] : await describeOldDisks(subject, present, images);
+  const oldDisks = ifLost || isRefresh || present === undefined ? [] : await findOldDisks(subject, present, images);
   const created = [...(creation.paths ?? []), ...(creation.places ?? [])];
   const isEncrypted = destinations.some(({ element }) => element !== undefined && hasEncryptedImage(element));
   return {
@@ -141,12 +142,16 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
     sentences: [
       ...creation.sentences,
       ...sentences,
-      ...oldDisks,
+      ...oldDisks.map(
+        ({ source, isMissing }) =>
+          `The old disk ${source} is ${isMissing ? `missing on ${deps.home.self}` : "kept until you delete it"}.`,
+      ),
       ...(oldDisks.length > 0 ? await describeSnapshots(subject) : []),
       ...(isEncrypted ? ["warning: The restored disks are not encrypted."] : []),
       ...(restores === "everything" ? backup.leftOut : [`The disks of ${guest} have survived, and stay as they are.`]),
       ...(keepsFirmware && saved.firmware.length > 0 ? [`${guest} keeps its recorded firmware state.`] : []),
     ],
+    lacksOldDisk: oldDisks.some(({ isMissing }) => isMissing),
     ...(restores !== "nothing" && {
       restored: {
         xml: writeXml(definition),
@@ -185,17 +190,16 @@ async function describeSnapshots({ deps, guest }: Subject): Promise<readonly str
   return names.length === 0 ? [] : [`warning: These snapshots stay with the old disks: ${names.join(", ")}.`];
 }
 
-async function describeOldDisks({ deps }: Subject, present: XmlElement, replaced: ReadonlyMap<string, unknown>) {
-  const sentences: string[] = [];
+async function findOldDisks({ deps }: Subject, present: XmlElement, replaced: ReadonlyMap<string, unknown>) {
+  const found: { source: string; isMissing: boolean }[] = [];
   for (const [target, disk] of disksByTarget(present)) {
     if (!replaced.has(target)) continue;
     const source = readDisk(disk);
     const [here] =
       source?.type === "file" || source?.type === "volume" ? await inspect(deps, [source]).catch(() => []) : [];
-    const fate = here?.status.is === "missing" ? `missing on ${deps.home.self}` : "kept until you delete it";
-    sentences.push(`The old disk ${describeSource(disk)} is ${fate}.`);
+    found.push({ source: describeSource(disk), isMissing: here?.status.is === "missing" });
   }
-  return sentences;
+  return found;
 }
 
 /** Gives the backup's disks the targets that they have in the guest now. `imageOf` finds their files. */

@@ -98,7 +98,7 @@ async function plan(request: Request, { fleet, id }: PlanContext): Promise<Plann
   };
   const rest =
     mode === "replace"
-      ? await replacing(guest, { fill, use }, ifLost, record, fleet)
+      ? await replacing(guest, { fill, use }, { ifLost, lacksOldDisk: plan.lacksOldDisk }, record, fleet)
       : await adding(request, { fill, use }, saved, backup, fleet);
   const doubt =
     earlierDamage === undefined
@@ -173,7 +173,7 @@ interface Parts {
 async function replacing(
   guest: string,
   { fill, use }: Parts,
-  ifLost: boolean | undefined,
+  { ifLost, lacksOldDisk }: Record<"ifLost" | "lacksOldDisk", boolean | undefined>,
   record: StateRecord | undefined,
   fleet: FleetAccess,
 ) {
@@ -195,7 +195,7 @@ async function replacing(
   }
   const warning = `warning: ${guest} is then shut down, by force if it takes too long. It continues without what it has written since.`;
   const undo = `\`berth restore ${guestWord(guest)} --undo\` returns to its present state.`;
-  return { sentences: ifLost ? [] : [warning, undo], steps };
+  return { sentences: ifLost ? [] : [warning, ...(lacksOldDisk ? [] : [undo])], steps };
 }
 
 /** The guest is promised as down until it has its record, so that it cannot start with blank firmware state. */
