@@ -149,7 +149,7 @@ function doubtAbout(here: FoundDisk, original: Original): { why: string; whileCo
       return { why: `${verdict}: ${last} after this file was made; bring that one back` };
     if (isAway && !(trustsTime && isComparable))
       return { why: `may be outdated: ${last}, whose storage is missing here; bring that back` };
-    const why = `may be outdated: ${last}, which is gone, and the two cannot be compared by their times`;
+    const why = `may be outdated: ${last}, which is gone, and the two cannot be compared by their times; bring that one back`;
     // An inactive device looks missing, and never has a time.
     const isFile = latest.startsWith("/") && sourceAt(latest).type === "file";
     return isFile && !isComparable ? { why } : undefined;
