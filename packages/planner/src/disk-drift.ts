@@ -83,21 +83,9 @@ export function keptImages(wanted: XmlElement, before: XmlElement | undefined, i
     const image = keptImage(disk, formerTarget(disk, target), earlier, current, inactive);
     return { target, disk, image };
   });
-  const removed = [...current].flatMap(([name, each]) => {
-    const isStated = matches.some(
-      ({ target, disk, image }) => target === name || image?.current === each || sameSource(disk, each),
-    );
-    return isStated ? [] : each;
-  });
-  // The guest has gone on from a left disk, perhaps under another target, and must not lose both.
-  const takeSuccessor = (disk: XmlElement): KeptImage | undefined => {
-    const index = removed.findIndex((each) => diskSerial(each) === diskSerial(disk));
-    return index < 0 ? undefined : { current: removed.splice(index, 1)[0] as XmlElement, hasMoved: true };
-  };
   for (const match of matches) {
     const { target, disk } = match;
-    const own = isAnothersImage(match, matches, current) ? undefined : match.image;
-    const image = own ?? (isLeft(disk, target) ? takeSuccessor(disk) : undefined);
+    const image = isAnothersImage(match, matches, current) ? undefined : match.image;
     if (image === undefined && isLeft(disk, target))
       drift.push({
         what: `${target} is not attached, because a restore or \`berth set --pool\` has left ${describeSource(disk)}`,
@@ -131,9 +119,15 @@ export function keptImages(wanted: XmlElement, before: XmlElement | undefined, i
       const image = kept.get(target);
       return image === undefined ? disk : (image.hasMoved ? withImageOf : withLayoutOf)(disk, image.current);
     });
+  // The guest may have gone on from a left disk to this one, and must not lose both. So policy does not remove it.
+  const returning = matches.filter(({ disk, target }) => isLeft(disk, target) && !earlier?.has(target));
+  const mayBeSuccessor = (target: string, now = current.get(target)) =>
+    now !== undefined &&
+    !matches.some((match) => match.target === target || match.image?.current === now) &&
+    returning.some(({ disk }) => diskSerial(disk) === diskSerial(now));
   const inEarlier = (definition: XmlElement) =>
     mapDisks(withKeptFirmware(definition, wanted, inactive), (disk, target) => {
-      if (isLeft(disk, target)) return [];
+      if (isLeft(disk, target) || mayBeSuccessor(target)) return [];
       const now = current.get(target);
       return now === undefined ? disk : (sameSource(disk, now) ? withLayoutOf : withImageOf)(disk, now);
     });

@@ -399,14 +399,24 @@ describe("a disk that a command has moved to a volume", () => {
       .sort();
 
   test.each([
-    ["the volume", volume, ["vdb=/pool/volume.img"]],
-    ["a copy", file("/ssd/copy.img"), ["vdb=/ssd/copy.img"]],
+    ["the volume", volume, ["vdc=/pool/volume.img"]],
+    ["what may be its copy", file("/ssd/copy.img"), ["vdc=/ssd/copy.img"]],
     ["another device", file("/ssd/other.img", "raw", "<serial>other</serial>"), []],
   ])("never returns to its original by a rollback from %s under another target", (_, later, expected) => {
     const model = moved();
     converge(model, policy(retargeted(later)));
     const [, second] = converge(model, policy(original));
     expect([sourcesIn(model), second.steps, second.drift?.length]).toEqual([expected, [], 1]);
+    converge(model, policy(retargeted(later)));
+    expect(sourcesIn(model)).toEqual([`vdc=${describeSource(root(later))}`]);
+    converge(model, policy(""));
+    expect(sourcesIn(model)).toEqual([]);
+  });
+
+  test("keeps no disk attached that a later change removes", () => {
+    const model = moved();
+    for (const disks of ["", original + retargeted(file("/ssd/new.img")), original]) converge(model, policy(disks));
+    expect(sourcesIn(model)).toEqual([]);
   });
 
   test("is not defined twice if policy gives its target to another image", () => {

@@ -32,7 +32,7 @@ export function keptText(
 ): string | undefined {
   if (newSource === undefined) return undefined;
   if (left.some(({ target, source }) => target === newSource.target && source === newSource.source))
-    return `${part} stays detached, because a restore or a move to a pool has left ${newSource.source}; a disk that is removed at the same time may take its place`;
+    return `${part} stays detached, because a restore or a move to a pool has left ${newSource.source}; a disk that may have succeeded it stays attached, even if this change removes it`;
   const disk = settled[newSource.target];
   if (disk === undefined || disk === newSource.source) return undefined;
   return `${part} stays on ${disk}, because no policy changes a disk after a restore or a move to a pool`;
