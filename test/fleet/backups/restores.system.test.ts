@@ -110,6 +110,7 @@ test("a deletion deletes the restored disk, and names the former and the detache
   const files = async () => (await backups.site.sh(`ls ${nasPath}/*wiki*.qcow2`)).trim().split("\n").sort();
   const kept = [`${nasPath}/wiki.qcow2`, restored, detached];
   const [unopened] = (await files()).filter((path) => !kept.includes(path));
+  await backups.editPolicy(`s|${unopened}|${nasPath}/wiki.qcow2|`);
   const output = await backups.berth("delete wiki --disks --yes");
   for (const path of kept) expect(output).toContain(`${path} is kept, because wiki no longer uses it`);
   expect(output).toContain(`${unopened} is deleted for good`);

@@ -6,6 +6,7 @@ import type { GuestPromise } from "@berth/model";
 import { defaultPlannerSettings, volumePath } from "@berth/planner";
 import { detachedDisks } from "@berth/records/detached-disks";
 import { type DiskFingerprint, isSameDisk, sourceAt } from "@berth/records/disks";
+import { leftPlaces } from "@berth/records/former-disks";
 import type { StateRecord } from "@berth/records/state-record";
 import { chainOf, disksOf } from "@berth/records/written-disks";
 import { backingChain, type DiskSource, diskHost, filesOfBackups, type InspectedDisk } from "@berth/storage";
@@ -63,7 +64,9 @@ export async function deletableFiles(deps: TaskDependencies, guest: GuestId, con
     if (why !== undefined) kept.set(here.path ?? file.source.place, why);
     else if (here.status.is !== "present" || here.path === undefined) continue;
     else if (proven.has(file.base ?? here.path)) paths.add(here.path);
-    else kept.set(here.path, `${guest} has not run with it in this fleet, and nothing shows that Berth has created it`);
+    // A disk that a restore or a move has left is reported among the former images.
+    else if (record === undefined || !leftPlaces(record).includes(file.source.place))
+      kept.set(here.path, `${guest} has not run with it in this fleet, and nothing shows that Berth has created it`);
   }
   return { paths: [...paths].filter((path) => !kept.has(path)), kept };
 }
