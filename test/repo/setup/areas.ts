@@ -106,8 +106,8 @@ export const areas: Readonly<Record<string, Area>> = {
     sources: [...inAgent("operations", "commands", "jobs"), ...inPackages("records"), "packages/cli/src/guests/"],
     suites: ["copies", "disks", "tasks", "interruptions", "life", "everyday", "vm"],
     gate: [
-      "test/fleet/disks/{commands,dissolve,failover,half-copies,interruptions,volumes}.system.test.ts",
-      "test/fleet/disks/{seed-secrets,unrecorded-network-disk}.system.test.ts",
+      "test/fleet/disks/{backup,commands,dissolve,failover,half-copies,interruptions,reused-names,volumes}.system.test.ts",
+      "test/fleet/disks/{seed-secrets,unrecorded-*}.system.test.ts",
       "test/fleet/disks/failed-flush.system.test.ts",
       "packages/storage/test/{failed-writes,ova}.system.test.ts",
       "test/fleet/jobs/checks.system.test.ts",
@@ -170,7 +170,7 @@ export const areas: Readonly<Record<string, Area>> = {
   package: {
     sources: ["deploy/", "packages/cli/build/", "packages/cli/bin/"],
     suites: ["integration", "package", "ansible", "firewall"],
-    gate: ["test/platform/deploy/{package-lifecycle,shutdown-order}.system.test.ts"],
+    gate: ["test/platform/deploy/{package-lifecycle,shutdown-order,watchdog-unit}.system.test.ts"],
   },
   compatibility: {
     sources: [...inPackages("cli", "records"), ...inAgent("api", "guests", "operations", "commands", "jobs", "status")],
