@@ -39,7 +39,9 @@ afterAll(() => fleet?.stop());
 async function checkCodes(guests: readonly GuestPromise[]): Promise<readonly string[]> {
   const path = join(fleet.storage, "checked.cf");
   writeFileSync(path, fleetPolicy(guests));
-  const { stdout } = await fleet.host("h1").libvirtd.run("sh", "-c", `${launcher} check ${path} || true`);
+  // The agents have this setting too. Without it, a watchdog device is expected to stop late writes.
+  const check = `BERTH_WATCHDOG=none ${launcher} check ${path} || true`;
+  const { stdout } = await fleet.host("h1").libvirtd.run("sh", "-c", check);
   return [...new Set(stdout.match(/\b(?:GUEST_)?DISK_[A-Z_]+/g))].sort();
 }
 
