@@ -35,7 +35,8 @@ it("a host without TCP keeps its guest, and can be confirmed dead only once it i
     expect(await berth(other, line)).toMatch(/keeps its lease over UDP at h\d.*REFUSED/);
   // The second voter's announcement may arrive later.
   await expect.poll(() => berth(other, takeover), waitOptions).toMatch(/over UDP at h\d, h\d.*REFUSED/);
-  expect(await berth(owner, confirm(other.name))).toMatch(/cannot tell whether.*REFUSED/);
+  // The owner is a voter too, and may by now be extending the lease of the host that it no longer reaches.
+  expect(await berth(owner, confirm(other.name))).toMatch(/(cannot tell whether|it is not dead).*REFUSED/);
   expect((await fleet.ownerOf("web")).name).toBe(owner.name);
 
   await owner.powerCut();
