@@ -15,7 +15,9 @@ const hardware = "--bridge br0 --memory 128M --cpus 1 --disk 16M --push --yes";
 const fill = (directory: string) => sh(`cat /dev/zero > ${directory}/filler || true`);
 
 test("a clone does not fill a share that reports no holes", async () => {
-  expect(await run("clone sparse copy", 6)).toContain("free some space");
+  await run("clone sparse copy");
+  expect(Number(await sh("du -k /run/export/copy.qcow2 | cut -f1"))).toBeLessThan(4_096);
+  await run("delete copy --disks --yes");
   expect(await sh("ls /run/share")).toBe("sparse.raw");
 });
 
