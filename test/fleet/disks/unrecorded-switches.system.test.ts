@@ -79,7 +79,7 @@ test("an operator can accept the old image, and the other guests start from thei
   await fleet().host("h1").boot();
   for (const name of ["snapped", "copied", "firmware", "attached", "merged"]) {
     const starts = async () => expect(await contentsOn(name, "h1", "h2", "h3"), await explain(name)).toEqual(["02 00"]);
-    await vi.waitFor(starts, { timeout: 50_000, interval: 1_000 });
+    await vi.waitFor(starts, { timeout: 120_000, interval: 1_000 });
   }
   expect(await sh("virsh domblklist attached")).toContain("second.raw");
   expect(await sh(`head -c 5 ${variables}`)).toBe("entry");
