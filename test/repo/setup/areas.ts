@@ -17,25 +17,16 @@ export const areas: Readonly<Record<string, Area>> = {
     sources: inPackages("claims", "records", "sim"),
     suites: ["integration", "faults", "seeds", "mutation"],
     gate: [
-      "packages/sim/test/seeds/seeds-{commands,crashes,data,jobs,pins,replicas,resets,slow,standbys,stores}.integration.test.ts",
-      "packages/sim/test/seeds/{seeds-regressions,shrunk-fleets}.integration.test.ts",
+      "packages/sim/test/seeds/seeds-{crashes,jobs,pins,regressions,replicas,stores}.integration.test.ts",
       "packages/sim/test/mutants/mutants.integration.test.ts",
     ],
   },
   faults: {
     sources: inPackages("agent", "claims", "dead-man", "fleet", "host-policy", "p2p", "runtime"),
     suites: ["integration", "system", "faults", "bench"],
-    // One file for each kind: power, network, agent, storage, lock, clock, operator, libvirtd and state disk.
+    // `npm test` adds a partition and the failures of an agent.
     gate: [
-      ...failures(
-        "default-profile",
-        "network",
-        "hung-agent",
-        "lost-store",
-        "disk-lock",
-        "wall-clock",
-        "manual-actions",
-      ),
+      ...failures("default-profile", "lost-store", "disk-lock", "wall-clock"),
       "packages/agent/test/drivers/libvirt-connection.system.test.ts",
       "packages/fleet/test/store/record-store.system.test.ts",
     ],
@@ -49,19 +40,17 @@ export const areas: Readonly<Record<string, Area>> = {
       "deploy/systemd/",
     ],
     suites: ["watchdog", "vm"],
-    gate: ["packages/dead-man/test/{dead-man,job-tools}.system.test.ts", ...failures("disk-fence")],
+    gate: ["packages/dead-man/test/job-tools.system.test.ts", ...failures("disk-fence")],
   },
   standby: {
     sources: [...inAgent("daemon", "core"), ...inPackages("dead-man", "p2p"), "deploy/systemd/"],
     suites: ["standby"],
-    gate: ["test/fleet/standby/{agent-crashes,stopped-guest}.system.test.ts"],
+    gate: ["test/fleet/standby/stopped-guest.system.test.ts"],
   },
   membership: {
     sources: [...inPackages("p2p", "fleet"), ...inAgent("membership"), "packages/cli/src/membership/"],
     suites: ["integration", "firewall"],
     gate: [
-      "packages/agent/test/membership/joining.integration.test.ts",
-      "packages/agent/test/membership/membership-manager.integration.test.ts",
       "packages/p2p/test/hostile-peers.integration.test.ts",
       "test/fleet/operations/member-changes.integration.test.ts",
     ],
@@ -70,7 +59,7 @@ export const areas: Readonly<Record<string, Area>> = {
     sources: [...inPackages("policy", "host-policy", "planner", "model", "domain-xml"), "packages/cli/src/editor/"],
     suites: ["integration", "system", "editor"],
     gate: [
-      "packages/policy/test/**/*.integration.test.ts",
+      "packages/policy/test/*/*.integration.test.ts",
       "packages/agent/test/converge/{dry-run-wire,resources}.system.test.ts",
       "packages/cli/test/commands/import.system.test.ts",
     ],
@@ -88,7 +77,6 @@ export const areas: Readonly<Record<string, Area>> = {
     suites: ["system", "containers", "debian13", "moto", "vsphere", "xen"],
     gate: [
       "packages/agent/test/drivers/qemu-contract.system.test.ts",
-      "packages/agent/test/drivers/cloud/cloud-fleet.integration.test.ts",
       "packages/node-libvirt/test/daemon.system.test.ts",
     ],
   },
@@ -100,26 +88,17 @@ export const areas: Readonly<Record<string, Area>> = {
   "placement and migration": {
     sources: [...inPackages("claims"), ...inAgent("migration", "readiness")],
     suites: ["moves", "placement"],
-    gate: ["test/fleet/migration/live-move.system.test.ts", ...failures("readiness")],
+    gate: ["test/fleet/migration/live-move.system.test.ts"],
   },
   "guest commands": {
     sources: [...inAgent("operations", "commands", "jobs"), ...inPackages("records"), "packages/cli/src/guests/"],
     suites: ["copies", "disks", "tasks", "interruptions", "life", "everyday", "vm"],
-    gate: [
-      "test/fleet/disks/{backup,commands,dissolve,failover,half-copies,interruptions,reused-names,volumes}.system.test.ts",
-      "test/fleet/disks/{seed-secrets,unrecorded-*}.system.test.ts",
-      "test/fleet/disks/failed-flush.system.test.ts",
-      "packages/storage/test/{failed-writes,ova}.system.test.ts",
-      "test/fleet/jobs/checks.system.test.ts",
-    ],
+    gate: ["test/fleet/disks/commands.system.test.ts", "packages/storage/test/{failed-writes,ova}.system.test.ts"],
   },
   backups: {
     sources: [...inAgent("commands", "jobs"), "packages/records/src/backups/", "packages/storage/src/backups/"],
     suites: ["system", "backups", "backup-contents"],
-    gate: [
-      "test/fleet/backups/{backups,restores,storage}.system.test.ts",
-      "packages/storage/test/backups/writer.system.test.ts",
-    ],
+    gate: ["test/fleet/backups/restores.system.test.ts", "packages/storage/test/backups/writer.system.test.ts"],
   },
   lifetime: {
     sources: inPackages("agent", "claims", "cli", "dead-man", "fleet", "host-policy", "planner", "records", "storage"),
@@ -129,7 +108,7 @@ export const areas: Readonly<Record<string, Area>> = {
   API: {
     sources: inAgent("api", "operations", "status/items"),
     suites: ["integration"],
-    gate: ["packages/agent/test/api/{api-contract,generated-client}.integration.test.ts"],
+    gate: ["packages/agent/test/api/api-contract.integration.test.ts"],
   },
   site: {
     sources: [...inAgent("notify"), "packages/cli/src/maintenance/", "packages/cli/src/shutdown/", "deploy/examples/"],
@@ -170,7 +149,7 @@ export const areas: Readonly<Record<string, Area>> = {
   package: {
     sources: ["deploy/", "packages/cli/build/", "packages/cli/bin/"],
     suites: ["integration", "package", "ansible", "firewall"],
-    gate: ["test/platform/deploy/{package-lifecycle,shutdown-order,watchdog-unit}.system.test.ts"],
+    gate: ["test/platform/deploy/{package-upgrade,shutdown-order}.system.test.ts"],
   },
   compatibility: {
     sources: [...inPackages("cli", "records"), ...inAgent("api", "guests", "operations", "commands", "jobs", "status")],

@@ -28,8 +28,10 @@ it("puts every suite but the unit tier into an area", () => {
   expect(Object.keys(suites).filter((suite) => sourcesOf(suite).length === 0)).toEqual(["unit"]);
 });
 
-it("has all of the suites disks and package in the gate", () => {
-  expect(filesIn(["disks", "package"]).filter((file) => !isIn("gate", file))).toEqual([]);
+// A slow machine takes 2.4 times the recorded durations, and 11 minutes for the set-up and the unit tests.
+it("keeps the gate within 65 minutes on a slow machine with two cores", () => {
+  const seconds = gate.map((file) => (file.measured?.seconds ?? 0) / (runsAlone(file, 2) ? 1 : 2));
+  expect(11 * 60 + 2.4 * seconds.reduce((sum, part) => sum + part)).toBeLessThanOrEqual(65 * 60);
 });
 
 const took = (seconds: number, cpuSeconds: number) => ({ seconds, cpuSeconds, commit: "abc" });
