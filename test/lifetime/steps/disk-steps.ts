@@ -124,6 +124,10 @@ export const revertSnapshot: StepKind = {
 function moveToPool(only?: string): StepKind {
   const filesToMove = (at: Situation) =>
     only ? (termsOf(at).disks.get(only)?.files ?? []) : filesOf(at.model.guest(at.guest));
+  const hasRunWithDisks = (at: Situation) =>
+    [...termsOf(at).disks].every(
+      ([target, { writes, isBorrowed }]) => target !== (only ?? target) || (writes.size > 0 && !isBorrowed),
+    );
   return {
     ...ofGuest,
     line: `set {guest} --pool ${only ? `${only}=` : ""}{pool}`,
@@ -135,6 +139,7 @@ function moveToPool(only?: string): StepKind {
     isSensible: (at) =>
       mayChange(at) &&
       at.model.guest(at.guest).host !== undefined &&
+      (runs(at) || hasRunWithDisks(at)) &&
       snapshotsOf(at).size === 0 &&
       !inPool(at, filesToMove(at)),
     job: ({ guest, pool }) => ({ kind: "set", guest, pool, ...(only && { targets: [only] }) }),

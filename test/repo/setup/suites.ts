@@ -231,7 +231,8 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   tasks: {
     description: "guest commands with a guest agent, on full storage, on templates, and with a backup after each",
     files: [
-      "test/fleet/disks/{alias-commands,aliases,backup-after-commands,full-storage,snapshots,unstarted}.system.test.ts",
+      "test/fleet/disks/{alias-commands,aliases,backup-after-commands,full-storage,snapshots}.system.test.ts",
+      "test/fleet/disks/{pending-disks,unstarted}.system.test.ts",
     ],
     needs: ["libvirt", "fuse", "virtnbdbackup", "agent-guest"],
   },

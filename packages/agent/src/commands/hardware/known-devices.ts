@@ -12,6 +12,8 @@ export interface KnownDevices extends Pick<Hardware, "disks" | "nics"> {
   readonly unreleased: ReadonlySet<string>;
   /** The disks and interfaces that a guest which is off still has, although its promise no longer states them. */
   readonly dropped: ReadonlySet<string>;
+  /** The targets of the disks that the guest writes to now, or may write to from its next start. */
+  readonly written: readonly string[];
   /** The image of each disk that the guest has now, by target. Policy may name the base of a snapshot instead. */
   readonly images: ReadonlyMap<string, string | null>;
   /** By target, as far as the guest's host knows them. */
@@ -40,6 +42,7 @@ export async function knownDevices(guest: RemoteGuest): Promise<KnownDevices> {
   const staying = [...keysInUse(stated), ...implied];
   return {
     dropped: new Set(now.active ? [] : keysInUse(now).filter((key) => !staying.includes(key))),
+    written: [...new Set(versions.flatMap(({ disks }) => disks.flatMap((disk) => (disk.writable ? disk.target : []))))],
     images: new Map(now.disks.map(({ target, source }) => [target, source])),
     sizes: new Map(now.disks.map(({ target, size_bytes: bytes }) => [target, bytes])),
     vlans: new Map(vlans),

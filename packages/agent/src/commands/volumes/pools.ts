@@ -4,6 +4,7 @@ import { notFound, refusal } from "../../operations/host-checks.ts";
 import { name } from "../../operations/operation.ts";
 import type { FleetAccess } from "../fleet-access.ts";
 import { commandRow, onGuest, type PlannedCommand, planTask } from "../guest-command.ts";
+import { knownDevices } from "../hardware/known-devices.ts";
 import { cacheOfDisk } from "../shared/disk-cache.ts";
 import { guestHosts, RemoteGuest } from "../shared/remote-guest.ts";
 
@@ -40,7 +41,7 @@ export const deleteVolume = commandRow({
   },
 });
 
-/** @param chosen the targets that move; by default all that the guest writes to */
+/** @param chosen the targets that move; by default all that the guest writes to, now or from its next start */
 export async function planMove(
   guest: RemoteGuest,
   pool: string,
@@ -48,8 +49,7 @@ export async function planMove(
   chosen?: readonly string[],
 ): Promise<PlannedCommand> {
   await poolHost(pool, guest.fleet, guest.host);
-  const { disks: present } = await guest.details();
-  const movable = present.flatMap(({ writable, target }) => (writable ? target : []));
+  const { written: movable } = await knownDevices(guest);
   const unknown = chosen?.find((target) => !movable.includes(target));
   if (unknown !== undefined)
     throw refusal(`${guest.name} has no writable disk ${unknown}`, `Name one of these: ${movable.join(", ")}.`);
@@ -64,12 +64,10 @@ export async function planMove(
   );
   const moves = planned.filter(({ plan }) => plan.xml !== undefined);
   const disks = moves.map(({ key, plan }) => ({ key, xml: plan.xml ?? "" }));
+  const sentences = [...new Set(planned.flatMap(({ plan }) => plan.sentences))];
   return {
     host: guest.host,
-    sentences:
-      moves.length > 0
-        ? [...new Set(moves.flatMap(({ plan }) => plan.sentences))]
-        : [`${guest.name} already has that.`],
+    sentences: sentences.length > 0 ? sentences : [`${guest.name} already has that.`],
     steps: [...moves.map(({ step }) => step), { kind: "policy", edit: { kind: "move-disks", disks } }],
   };
 }

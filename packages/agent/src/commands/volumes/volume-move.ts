@@ -41,6 +41,7 @@ import {
   isAtHome,
   openImages,
   type PlannedTask,
+  readTaskDisks,
   refusal,
   type TaskOf,
 } from "../shared/task-context.ts";
@@ -79,9 +80,10 @@ export async function moveToPool(
   { target, id, ...task }: TaskOf<"move-disk">,
 ): Promise<PlannedTask> {
   const { deps, guest, running, disks, next } = subject;
-  const [pool, disk] = [await deps.pools.named(task.pool), disks.find((each) => each.target === target)];
-  if (disk === undefined || isInPool(deps, disk, pool))
-    return { sentences: [], intent: { version: 1, volumes: [] }, run: async () => {} };
+  const [pool, present] = [await deps.pools.named(task.pool), disks.find((each) => each.target === target)];
+  const disk = present ?? (await readTaskDisks(deps, next)).find((each) => each.target === target);
+  if (disk === undefined) return noMove(`The disk ${target} does not move, because ${guest} will not write to it.`);
+  if (isInPool(deps, disk, pool)) return noMove();
   // Only policy names the disks of such a guest, so a first start during the move could use the old one.
   if (running === undefined && deps.startCheck.recordOf(guest) === undefined)
     throw refusal(
@@ -92,7 +94,7 @@ export async function moveToPool(
   await using stopped = running ? undefined : await openImages(deps, guest);
   const images = running ?? (stopped as GuestImages);
   const other = disksByTarget(running ? next : await images.definition()).get(target);
-  if (other === undefined || !sameSource(other, disk.element))
+  if (present === undefined || other === undefined || !sameSource(other, disk.element))
     throw refusal(`the disk ${target} changes at the next start; ${running ? "restart" : "start"} ${guest} first`);
   if (await stopped?.hasSavedMemory())
     throw refusal(`${guest} has saved memory, which names its old disks; start it first`);
@@ -127,6 +129,10 @@ export async function moveToPool(
         if (running) yield* guestNow.withImages((each) => setCache(each, target, task.cache));
       }),
   };
+}
+
+function noMove(...sentences: string[]): PlannedTask {
+  return { sentences, intent: { version: 1, volumes: [] }, run: async () => {} };
 }
 
 export async function recoverMovedDisk(
