@@ -181,6 +181,25 @@ test("a guest is not restored while policy moves its disk, since an undo would r
   await backups.berth("delete notes --disks --yes");
 });
 
+test("a stopped guest is not restored while one of the backup's disks is yet to be added or removed", async () => {
+  await adopt("wiki", "wiki");
+  await backups.berth("stop wiki --yes");
+  await backups.berth("attach wiki --disk 4M");
+  await backups.berth("backup create wiki");
+  expect(await backups.refusal("restore wiki --yes")).toContain("policy adds the disk vdb at the next start of wiki");
+  await backups.berth("start wiki");
+  await backups.berth("stop wiki --yes");
+  await backups.berth("detach wiki --disk vdb --yes");
+  expect(await backups.refusal("restore wiki --yes")).toContain("policy removes the disk vdb at the next start");
+  await backups.berth("start wiki");
+  await backups.berth("restore wiki --yes");
+  expect(await backups.onHostOf("wiki", "virsh domblklist wiki")).toMatch(/vdb .*-moved/);
+  await backups.berth("stop wiki --yes");
+  await backups.berth("detach wiki --disk vdb --yes");
+  expect(await backups.refusal("restore wiki --undo --yes")).toContain("policy removes the disk vdb at the next start");
+  await backups.berth("delete wiki --disks --yes");
+});
+
 test("a restore that has shut its guest down needs neither the backup storage nor the recovery key", async () => {
   await adopt("safe", "safe", tpm(), "uefi");
   await mark("safe", "old");

@@ -50,6 +50,7 @@ import {
   seal,
 } from "../volumes/volume-creation.ts";
 import { diskOf, placeOf, volumeOf } from "../volumes/volume-guest.ts";
+import { requireAppliedTargets } from "./applied-targets.ts";
 import { findLoss, lostUnsavedDisks } from "./disk-survival.ts";
 import { restoredDefinition } from "./restored-definition.ts";
 import { firmwareUsers, requireFittingFirmware, requireNoOriginal, requireOwnFirmware } from "./restored-firmware.ts";
@@ -101,7 +102,14 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
     return loss.restores;
   };
   if (isRefresh) await requireUntouchedCopy(subject, backup);
-  else if (record !== undefined && !ifLost) await requireNoMove(subject, record);
+  else if (record !== undefined && !ifLost) {
+    await requireNoMove(subject, record);
+    requireAppliedTargets(
+      subject,
+      record,
+      backup.disks.map(({ target }) => target),
+    );
+  }
   const restores = ifLost ? await lossNow() : "everything";
   const keepsFirmware = ifLost && hasNewerFirmware(record, backup);
   const destinations = restores === "everything" ? await destinationsOf(subject, task, opened, present) : [];

@@ -33,6 +33,7 @@ import {
   type TaskOf,
   type TaskSubject,
 } from "../shared/task-context.ts";
+import { requireAppliedTargets } from "./applied-targets.ts";
 import { requireBackups } from "./backup.ts";
 import type { FormerState } from "./former-state.ts";
 import { switchSteps } from "./restore-steps.ts";
@@ -94,9 +95,9 @@ export async function checkFormer(subject: TaskSubject, { source }: TaskOf<"chec
   const { deps, guest, jobId } = subject;
   const state = await deps.backups.formerState(source);
   await requireUndoable(subject, source, state);
-  const [present, former] = [deps.startCheck.recordOf(guest), decodeRecord(state.record)].map((record) =>
-    definitionIn(record?.xml),
-  ) as [XmlElement, XmlElement];
+  const record = deps.startCheck.recordOf(guest);
+  if (record !== undefined) requireAppliedTargets(subject, record, state.targets);
+  const [present, former] = [definitionIn(record?.xml), definitionIn(decodeRecord(state.record).xml)];
   const returning = [...disksByTarget(former)].filter(([target]) => state.targets.includes(target));
   const sources = returning.flatMap(([, disk]) => [disk, ...backingChain(disk)].map(describeSource));
   const leaving = [...disksByTarget(present)].filter(([target]) => state.targets.includes(target));

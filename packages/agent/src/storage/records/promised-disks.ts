@@ -6,17 +6,21 @@ import type { StateRecord } from "@berth/records/state-record";
 import { disksOf } from "@berth/records/written-disks";
 
 /** Asks the planner which disks a start would use if it applied the promise to the recorded definition. */
-export function promisedDisks(promise: GuestPromise, { uuid, xml, policy }: StateRecord): PromisedDisks {
+export function plannedDisks(promise: GuestPromise, { uuid, xml, policy }: StateRecord) {
   const applied = policy && { applied: xml, ...policy };
   const texts = { inactive: xml, active: undefined, redacted: false, applied, reading: undefined };
+  const compared = promise.action.policy === "fix" ? compareGuest(promise, { uuid }, texts, undefined) : undefined;
+  return disksOf((compared?.ok && compared.mergedXml) || xml);
+}
+
+export function promisedDisks(promise: GuestPromise, record: StateRecord): PromisedDisks {
   const built = volumePath(promise, defaultPlannerSettings);
   return {
     now: { places: statedDisks(statedText(promise)).places, builtFile: built && basename(built) },
-    before: policy && statedDisks(policy.stated),
+    before: record.policy && statedDisks(record.policy.stated),
     // Only a few callers need the planner's comparison, which is slow.
     get planned() {
-      const compared = promise.action.policy === "fix" ? compareGuest(promise, { uuid }, texts, undefined) : undefined;
-      return disksOf((compared?.ok && compared.mergedXml) || xml).map(({ source }) => source.place);
+      return plannedDisks(promise, record).map(({ source }) => source.place);
     },
   };
 }
