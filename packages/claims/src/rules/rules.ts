@@ -236,8 +236,11 @@ export const productionRules = Object.freeze({
   sparesPausedCopy: (mayBePaused: boolean): boolean => mayBePaused,
   /** In gossip mode, a lease can return before the adverts that show a paused copy to be stale. The copy awaits them. */
   resumeAwaitsAdvertsMs: (updateMs: number): number => updateMs,
-  /** A gossip claim without a process yields to any running copy, whatever its rank: it would start a duplicate. */
-  claimYieldsTo: (isRunning: boolean): boolean => isRunning,
+  /**
+   * A gossip claim without a process yields to any running copy, whatever its rank: it would start a duplicate. A claim
+   * of an earlier incarnation also yields to any other claim.
+   */
+  claimYieldsTo: (hasPrecedence: boolean): boolean => hasPrecedence,
   /** In gossip mode, a copy that has run yields only to a report that was confirmed after the conflict was seen. */
   yieldsToReport: (isConfirmed: boolean): boolean => isConfirmed,
   /** A guest that was never claimed waits for a host that has not reported its domains. */

@@ -50,6 +50,17 @@ describe("the claim of a guest that stops in place", () => {
   });
 });
 
+test("a gossip claim from before a boot, which other hosts ignore, is renewed before its guest starts", () => {
+  const { fleet, h4, shutDownFleet } = steady({ h4: [promised("db", { mode: "gossip" })] });
+  shutDownFleet();
+  fleet.advance(3_000);
+  for (const host of fleet.machines.keys()) fleet.powerOff(host);
+  for (const host of fleet.machines.keys()) fleet.powerOn(host);
+  fleet.advanceUntil(() => fleet.state("h4", "db") !== "off", 60_000);
+  expect(fleet.state("h4", "db")).not.toBe("off");
+  expect(h4.store.get("owned/db")).toMatchObject({ value: { inc: 2 } });
+});
+
 describe("a drained host that powers off", () => {
   test("hands its guest over", () => {
     const { fleet, order, powerOff } = steady({ h4: [promised("db")] });

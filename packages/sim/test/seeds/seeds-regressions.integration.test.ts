@@ -186,6 +186,7 @@ test.each([
   [121485949, "a repeated ballot raised the serial of an unconfirmed stop, which then outlasted its guest's deletion"],
   [378597287, "a voter left the quorum to another that still made a rebooted host wait for its former lease"],
   [537785506, "the oracle took a domain that an operator had just restored for the memory of the deleted guest"],
+  [127305133, "a host started a guest in gossip mode under a claim from before its boot, which another host ignored"],
 ])("the guarantees hold for seed %i with the options of a release (regression: %s)", (seed) => {
   expectNoViolation(seed, { mixed: true, offlineChanges: true, names: true, site: true });
 });

@@ -51,10 +51,11 @@ export function evaluateGossipMode(context: ControllerContext, g: GuestState, pr
   }
   const own = ownCopy(context, g, promise);
   const isMereClaim = !isActive(g) && !isUnknown(g);
+  const outlived = isMereClaim ? outlivedClaim(context, g) : undefined;
   const rivals = others.filter(
     (copy) =>
       compareCopies(g.guest, promise.keep, copy, own) < 0 ||
-      (isMereClaim && context.rules.claimYieldsTo(Number.isFinite(copy.startedAtMs))),
+      (isMereClaim && context.rules.claimYieldsTo(outlived !== undefined || Number.isFinite(copy.startedAtMs))),
   );
   if (rivals.length === 0) endCondition(g, "outrankedSinceMs");
   const winner = survivor(g.guest, promise.keep, confirmedRivals(context, g, rivals, now));
@@ -82,6 +83,10 @@ export function evaluateGossipMode(context: ControllerContext, g: GuestState, pr
     return;
   }
   if (g.claim.is !== "owned" || (others.length === 0 && hasOutlastedRival(g))) claim(context, g, now);
+  else if (outlived !== undefined && now.bootMs >= g.nextTryMs && isEntitled(context, promise, now)) {
+    setClaim(context, g, { is: "owned", claim: { ...outlived, inc: context.holder.identity.inc } });
+    delayProposal(g, now.bootMs + bidMs);
+  }
   context.wakeGuest(g, now.bootMs + pollMs);
   if (!isActive(g) && now.bootMs < g.nextTryMs) {
     setPhase(g, "claiming", "claimed by gossip; waiting for competing claims");
@@ -280,6 +285,12 @@ function otherCopies(context: ControllerContext, g: GuestState, now: Now): reado
 /** A claim of an earlier incarnation without a running copy: its host no longer owns the guest. */
 function isOutdatedClaim({ gossip, rules }: ControllerContext, host: HostId, advert: GuestAdvert): boolean {
   return advert.state !== "running" && rules.isOutlived(advert, gossip.store.hosts.get(host)?.inc ?? 0);
+}
+
+/** The other hosts ignore such a claim, so it yields to theirs, and must be advertised again before the guest starts. */
+function outlivedClaim({ holder, rules, self }: ControllerContext, g: GuestState): OwnedClaim | undefined {
+  const owned = ownedClaim(g);
+  return owned && rules.isOutlived({ owner: self, inc: owned.inc }, holder.identity.inc) ? owned : undefined;
 }
 
 function ownCopy(context: ControllerContext, g: GuestState, promise: PromisedGuest): Copy {
