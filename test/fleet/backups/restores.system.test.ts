@@ -182,22 +182,21 @@ test("a guest is not restored while policy moves its disk, since an undo would r
 });
 
 test("a stopped guest is not restored while one of the backup's disks is yet to be added or removed", async () => {
-  await adopt("wiki", "wiki");
-  await backups.berth("stop wiki --yes");
-  await backups.berth("attach wiki --disk 4M");
-  await backups.berth("backup create wiki");
-  expect(await backups.refusal("restore wiki --yes")).toContain("policy adds the disk vdb at the next start of wiki");
-  await backups.berth("start wiki");
-  await backups.berth("stop wiki --yes");
-  await backups.berth("detach wiki --disk vdb --yes");
-  expect(await backups.refusal("restore wiki --yes")).toContain("policy removes the disk vdb at the next start");
-  await backups.berth("start wiki");
-  await backups.berth("restore wiki --yes");
-  expect(await backups.onHostOf("wiki", "virsh domblklist wiki")).toMatch(/vdb .*-moved/);
-  await backups.berth("stop wiki --yes");
-  await backups.berth("detach wiki --disk vdb --yes");
-  expect(await backups.refusal("restore wiki --undo --yes")).toContain("policy removes the disk vdb at the next start");
-  await backups.berth("delete wiki --disks --yes");
+  await adopt("ledger", "ledger");
+  await backups.berth("stop ledger --yes");
+  await backups.berth("attach ledger --disk 4M");
+  await backups.berth("backup create ledger");
+  expect(await backups.refusal("restore ledger --yes")).toContain("policy adds the disk vdb at the next start");
+  await backups.berth("start ledger");
+  await backups.berth("restore ledger --yes");
+  await backups.berth("stop ledger --yes");
+  await backups.berth("detach ledger --disk vdb --yes");
+  for (const line of ["restore ledger --yes", "restore ledger --undo --yes"])
+    expect(await backups.refusal(line)).toContain("policy removes the disk vdb at the next start");
+  await backups.berth("start ledger");
+  await backups.berth("restore ledger --yes");
+  expect(await backups.onHostOf("ledger", "virsh domblklist ledger")).toMatch(/vdb .*-moved/);
+  await backups.berth("delete ledger --disks --yes");
 });
 
 test("a restore that has shut its guest down needs neither the backup storage nor the recovery key", async () => {
