@@ -181,21 +181,25 @@ test("a guest is not restored while policy moves its disk, since an undo would r
   await backups.berth("delete notes --disks --yes");
 });
 
-test("a stopped guest is not restored while one of the backup's disks is yet to be added or removed", async () => {
+test("a restore refuses a disk that a stopped guest is yet to get, and warns of one that it is yet to lose", async () => {
   await adopt("ledger", "ledger");
   await backups.berth("stop ledger --yes");
   await backups.berth("attach ledger --disk 4M");
   await backups.berth("backup create ledger");
   expect(await backups.refusal("restore ledger --yes")).toContain("policy adds the disk vdb at the next start");
+  await backups.site.sh("mv ledger.qcow2 ledger.away");
+  expect(await backups.refusal("restore --all --yes")).toContain("policy adds the disk vdb at the next start");
+  await backups.site.sh("mv ledger.away ledger.qcow2");
   await backups.berth("start ledger");
   await backups.berth("restore ledger --yes");
   await backups.berth("stop ledger --yes");
   await backups.berth("detach ledger --disk vdb --yes");
-  for (const line of ["restore ledger --yes", "restore ledger --undo --yes"])
-    expect(await backups.refusal(line)).toContain("policy removes the disk vdb at the next start");
+  const warning = "Policy has detached vdb, so ledger starts without it";
+  expect(await backups.berth("restore ledger --undo --dry-run")).toContain(warning);
+  await backups.site.sh("rm berth-ledger-vda-*");
+  expect(await backups.berth("restore ledger --yes")).toContain(warning);
   await backups.berth("start ledger");
-  await backups.berth("restore ledger --yes");
-  expect(await backups.onHostOf("ledger", "virsh domblklist ledger")).toMatch(/vdb .*-moved/);
+  expect(await backups.images("ledger")).toEqual([expect.stringContaining("berth-ledger-vda-")]);
   await backups.berth("delete ledger --disks --yes");
 });
 

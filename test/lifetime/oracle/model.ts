@@ -359,7 +359,7 @@ export class Model {
       isBuilt && host === undefined && /has not run in this fleet yet|has no definition yet/,
       // A rollback may have given it a disk, which is not attached during a hold.
       this.held.has(name) && /only at its next start/,
-      !isRunning && /policy (adds|removes) the disk \w+ at the next start/,
+      !isRunning && /policy adds the disk \w+ at the next start/,
       guest.hasMissedImage && /was removed, and only the running/,
       hasLostHome && /start the guest once/,
       isUnproven && /berth accept-data/,

@@ -5,21 +5,23 @@ import { refusal, type TaskSubject } from "../shared/task-context.ts";
 
 /**
  * A restore and its undoing start from the record, which lacks what policy has changed for a guest that is off. They
- * would replace an added disk without naming it, and the next start would remove a disk that they have given back.
+ * would replace an added disk unseen, so that is refused. A removal only gets a warning, because a guest that has lost
+ * a disk could not complete it.
  */
-export function requireAppliedTargets(
+export function checkAppliedTargets(
   { deps, guest }: TaskSubject,
-  record: StateRecord,
+  record: StateRecord | undefined,
   targets: readonly string[],
-): void {
+): readonly string[] {
   const promise = deps.policy.promises.get(guest);
-  if (promise === undefined) return;
+  if (promise === undefined || record === undefined) return [];
   const versions = [disksOf(record.xml), plannedDisks(promise, record)];
-  for (const target of targets) {
+  return targets.flatMap((target) => {
     const [has, willHave] = versions.map((disks) => disks.some((disk) => disk.target === target));
-    if (has !== willHave)
-      throw refusal(
-        `policy ${has ? "removes" : "adds"} the disk ${target} at the next start of ${guest}; complete that with a start, or undo it in the policy`,
-      );
-  }
+    if (willHave && !has)
+      throw refusal(`policy adds the disk ${target} at the next start of ${guest}; try a start first, or detach it`);
+    return has && !willHave
+      ? `warning: Policy has detached ${target}, so ${guest} starts without it. To keep it, attach it again first.`
+      : [];
+  });
 }

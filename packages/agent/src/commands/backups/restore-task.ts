@@ -50,7 +50,7 @@ import {
   seal,
 } from "../volumes/volume-creation.ts";
 import { diskOf, placeOf, volumeOf } from "../volumes/volume-guest.ts";
-import { requireAppliedTargets } from "./applied-targets.ts";
+import { checkAppliedTargets } from "./applied-targets.ts";
 import { findLoss, lostUnsavedDisks } from "./disk-survival.ts";
 import { restoredDefinition } from "./restored-definition.ts";
 import { firmwareUsers, requireFittingFirmware, requireNoOriginal, requireOwnFirmware } from "./restored-firmware.ts";
@@ -102,15 +102,10 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
     return loss.restores;
   };
   if (isRefresh) await requireUntouchedCopy(subject, backup);
-  else if (record !== undefined && !ifLost) {
-    await requireNoMove(subject, record);
-    requireAppliedTargets(
-      subject,
-      record,
-      backup.disks.map(({ target }) => target),
-    );
-  }
+  else if (record !== undefined && !ifLost) await requireNoMove(subject, record);
   const restores = ifLost ? await lossNow() : "everything";
+  const targets = restores === "everything" && !isRefresh ? backup.disks.map(({ target }) => target) : [];
+  const detached = checkAppliedTargets(subject, record, targets);
   const keepsFirmware = ifLost && hasNewerFirmware(record, backup);
   const destinations = restores === "everything" ? await destinationsOf(subject, task, opened, present) : [];
   // The copy takes long. These checks end it, because a recovery counts a step as done once its disks are complete.
@@ -150,6 +145,7 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
     sentences: [
       ...creation.sentences,
       ...sentences,
+      ...detached,
       ...oldDisks.map(
         ({ source, isMissing }) =>
           `The old disk ${source} is ${isMissing ? `missing on ${deps.home.self}` : "kept until you delete it"}.`,

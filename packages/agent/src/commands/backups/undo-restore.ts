@@ -33,7 +33,7 @@ import {
   type TaskOf,
   type TaskSubject,
 } from "../shared/task-context.ts";
-import { requireAppliedTargets } from "./applied-targets.ts";
+import { checkAppliedTargets } from "./applied-targets.ts";
 import { requireBackups } from "./backup.ts";
 import type { FormerState } from "./former-state.ts";
 import { switchSteps } from "./restore-steps.ts";
@@ -96,7 +96,7 @@ export async function checkFormer(subject: TaskSubject, { source }: TaskOf<"chec
   const state = await deps.backups.formerState(source);
   await requireUndoable(subject, source, state);
   const record = deps.startCheck.recordOf(guest);
-  if (record !== undefined) requireAppliedTargets(subject, record, state.targets);
+  const detached = checkAppliedTargets(subject, record, state.targets);
   const [present, former] = [definitionIn(record?.xml), definitionIn(decodeRecord(state.record).xml)];
   const returning = [...disksByTarget(former)].filter(([target]) => state.targets.includes(target));
   const sources = returning.flatMap(([, disk]) => [disk, ...backingChain(disk)].map(describeSource));
@@ -115,6 +115,7 @@ export async function checkFormer(subject: TaskSubject, { source }: TaskOf<"chec
     sentences: [
       ...returning.map(([target, disk]) => `The disk ${target} is ${describeSource(disk)} again.`),
       ...dropped.map((target) => `${guest} loses the disk ${target}, which the restore has added.`),
+      ...detached,
     ],
     restored: {
       xml: writeXml(definition),
