@@ -29,7 +29,7 @@ test("a guest on the path of one that was deleted without its disk does not get 
   await backups.berth("delete blog --disks --yes");
 });
 
-test("a restore replaces a disk that has moved to another bus since the backup", async () => {
+test("a restore replaces a disk that has moved to another bus since the backup, or since the last restore", async () => {
   await backups.site.sh("cp base/qcow2 bus.qcow2");
   await backups.adopt("bus", diskXml("bus.qcow2"));
   await backups.berth("backup create bus");
@@ -42,6 +42,15 @@ test("a restore replaces a disk that has moved to another bus since the backup",
   await backups.berth("restore bus --yes");
   expect(await backups.blocksOf("bus")).toEqual(["1 0 0"]);
   expect(await backups.onHostOf("bus", "virsh domblklist bus")).toMatch(/^ ?sda /m);
+  await backups.berth("stop bus --yes");
+  await backups.editPolicy(
+    "/berth-bus-/,/<\\/disk>/ { s/dev=(.)sda. bus=.scsi./dev=\\1vdc\\1 bus=\\1virtio\\1/; /<address/d }",
+  );
+  await backups.berth("start bus");
+  const [before] = await backups.images("bus");
+  await backups.berth("restore bus --yes");
+  expect(await backups.images("bus")).toEqual([expect.not.stringContaining(before)]);
+  expect(await backups.onHostOf("bus", "virsh domblklist bus")).toMatch(/^ ?vdc /m);
 });
 
 test("a token confirms one job only", async () => {

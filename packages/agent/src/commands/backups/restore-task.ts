@@ -94,7 +94,7 @@ export async function restore(subject: Subject, task: TaskOf<"restore">): Promis
   const record = mode === "replace" ? deps.startCheck.recordOf(guest) : undefined;
   const parse = parseXml(record?.xml ?? "");
   const present = parse.ok ? parse.root : undefined;
-  const opened = withPresentTargets(await openBackup(task.source), present);
+  const opened = withPresentTargets(await openBackup(task.source), present, record?.extension?.lastRestore?.disks);
   const { backup, saved } = opened;
   const lossNow = async (created?: readonly string[]) => {
     const loss = await findLoss(deps, guest, backup, present ?? saved.definition, created);
@@ -206,14 +206,26 @@ async function findOldDisks({ deps }: Subject, present: XmlElement, replaced: Re
   return found;
 }
 
-/** Gives the backup's disks the targets that they have in the guest now. `imageOf` finds their files. */
-function withPresentTargets(opened: Awaited<ReturnType<typeof openBackup>>, present: XmlElement | undefined) {
+/**
+ * Gives the backup's disks the targets that they have in the guest now. `imageOf` finds their files.
+ * @param restored the disks of the last restore, by the targets that they had then
+ */
+function withPresentTargets(
+  opened: Awaited<ReturnType<typeof openBackup>>,
+  present: XmlElement | undefined,
+  restored: Readonly<Record<string, string>> = {},
+) {
   const { directory, backup } = opened;
-  const placesOf = (disk: XmlElement, target: string) => [
-    ...[disk, ...backingChain(disk)].flatMap((image) => readDisk(image)?.place ?? []),
-    ...(present ? leftDisks(present) : []).flatMap((left) => (left.target === target ? left.source : [])),
-  ];
   const disks = [...(present ? disksByTarget(present) : [])].filter(([, disk]) => isWritableDisk(disk));
+  const placesOf = (disk: XmlElement, target: string) => {
+    const chain = [disk, ...backingChain(disk)].flatMap((image) => readDisk(image)?.place ?? []);
+    const hasHad = (former: string) =>
+      former === target || (disks.every(([each]) => each !== former) && chain.includes(restored[former] ?? ""));
+    return [
+      ...chain,
+      ...(present ? leftDisks(present) : []).flatMap((left) => (hasHad(left.target) ? left.source : [])),
+    ];
+  };
   const targets = presentTargets(backup, new Map(disks.map(([target, disk]) => [target, placesOf(disk, target)])));
   const images = new BackupImages(directory, backup);
   return {
