@@ -46,8 +46,9 @@ test("a restore replaces a disk that has moved to another bus since the backup, 
   await backups.editPolicy(
     "/berth-bus-/,/<\\/disk>/ { s/dev=(.)sda. bus=.scsi./dev=\\1vdc\\1 bus=\\1virtio\\1/; /<address/d }",
   );
+  expect(await backups.berth("restore bus --dry-run")).not.toContain("detached");
   await backups.berth("start bus");
-  const [before] = await backups.images("bus");
+  const [before = ""] = await backups.images("bus");
   await backups.berth("restore bus --yes");
   expect(await backups.images("bus")).toEqual([expect.not.stringContaining(before)]);
   expect(await backups.onHostOf("bus", "virsh domblklist bus")).toMatch(/^ ?vdc /m);

@@ -15,13 +15,13 @@ export function checkAppliedTargets(
 ): readonly string[] {
   const promise = deps.policy.promises.get(guest);
   if (promise === undefined || record === undefined) return [];
-  const versions = [disksOf(record.xml), plannedDisks(promise, record)];
+  const [now, next] = [disksOf(record.xml), plannedDisks(promise, record)];
   return targets.flatMap((target) => {
-    const [has, willHave] = versions.map((disks) => disks.some((disk) => disk.target === target));
-    if (willHave && !has)
+    const [present, planned] = [now, next].map((disks) => disks.find((disk) => disk.target === target));
+    if (planned && !present)
       throw refusal(`policy adds the disk ${target} at the next start of ${guest}; try a start first, or detach it`);
-    return has && !willHave
-      ? `warning: Policy has detached ${target}, so ${guest} starts without it. To keep it, attach it again first.`
+    return present && !planned && !next.some(({ source }) => source.place === present.source.place)
+      ? `warning: Policy has detached ${target}, so ${guest} starts without it unless you attach the image named above.`
       : [];
   });
 }
