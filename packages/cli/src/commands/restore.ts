@@ -123,7 +123,7 @@ async function restoreAll(request: Omit<CommandOf<"restore">, "guest">, options:
   if (waiting !== undefined)
     throw new CliError("REFUSED", `these guests were not restored: ${waiting}`, {
       remedy:
-        "Fix what is named above and repeat the command. With this fleet's own backups, `berth restore GUEST` replaces a guest's disks in any case.",
+        "Fix what is named above and repeat the command. With this fleet's own backups, `berth restore GUEST` also replaces disks that have survived.",
     });
 }
 
